@@ -47,7 +47,7 @@ async def run(arguments: argparse.Namespace, stdout: TextIO, stderr: TextIO) -> 
         if arguments.verb == "lint":
             return await _lint(options, arguments, console)
         if arguments.verb == "scan":
-            return await _scan(options, arguments, console)
+            return await _scan(options, arguments, console, console_for(stderr))
         api, namespace = await connect(options)
         async with api:
             cluster = Cluster(api, namespace)
@@ -65,25 +65,29 @@ async def _lint(options: ConnectionOptions, arguments: argparse.Namespace, conso
     # Imported here: the other commands start faster without its parsers and schemas.
     from hotupgrade_kubectl.commands.lint_command import run_cluster, run_offline  # noqa: PLC0415
 
-    as_json = arguments.output == "json"
+    targets, as_json = [*arguments.filename, *arguments.targets], arguments.output == "json"
     if arguments.cluster:
-        return await run_cluster(arguments.targets, options, as_json, console)
-    return run_offline(arguments.targets, as_json, console)
+        return await run_cluster(targets, arguments.recursive, options, as_json, console)
+    return run_offline(targets, arguments.recursive, as_json, console)
 
 
-async def _scan(options: ConnectionOptions, arguments: argparse.Namespace, console: Console) -> int:
+async def _scan(
+    options: ConnectionOptions, arguments: argparse.Namespace, console: Console, errors: Console
+) -> int:
     """The exit code. A workload that must roll is no error."""
     from hotupgrade_kubectl.commands import scan_command  # noqa: PLC0415  (loads slowly)
 
-    if arguments.targets:
-        result = scan_command.of_files(arguments.targets)
+    flags, code = scan_command.flags_of(options), 0
+    if targets := [*arguments.filename, *arguments.targets]:
+        result, code = scan_command.of_files(targets, arguments.recursive, flags)
     else:
         api, namespace = await connect(options)
         async with api:
             cluster = Cluster(api, namespace)
-            result = await scan_command.of_cluster(cluster, arguments.all_namespaces)
-    scan_command.show(console, result, arguments.output == "json")
-    return 0
+            result = await scan_command.of_cluster(cluster, arguments.all_namespaces, flags)
+    as_json = arguments.output == "json"
+    scan_command.show(console, errors, result, as_json=as_json, verbose=arguments.verbose)
+    return code
 
 
 async def _in_cluster(

@@ -94,24 +94,26 @@ def parser() -> argparse.ArgumentParser:
     _add_exec_options(add("exec", name, options))
     dashboard_options.add_to(add("dashboard", options))
     linter = add("lint", options, output)
-    linter.add_argument(
-        "targets",
-        nargs="+",
-        metavar="FILE",
-        help="YAML or JSON, or a folder; - for stdin; with --cluster also the name of a HotUpgrade",
-    )
+    _add_files(linter, "with --cluster also the name of a HotUpgrade")
     linter.add_argument(
         "--cluster", action="store_true", help="also run the preflight checks in the cluster"
     )
     scanner = add("scan", options, output)
     scanner.add_argument("-A", "--all-namespaces", action="store_true", help="the whole cluster")
+    _add_files(scanner, "default: the namespace in the cluster")
     scanner.add_argument(
-        "targets",
-        nargs="*",
-        metavar="FILE",
-        help="YAML or JSON, or a folder; - for stdin; default: the namespace in the cluster",
+        "-v", "--verbose", action="store_true", help="also show fields, remedies and warnings"
     )
     return whole
+
+
+def _add_files(command: argparse.ArgumentParser, more: str) -> None:
+    what = f"YAML or JSON, or a folder; - for stdin; {more}"
+    command.add_argument("targets", nargs="*", metavar="FILE", help=what)
+    command.add_argument(
+        "-f", "--filename", action="append", default=[], metavar="FILE", help="the same as FILE"
+    )
+    command.add_argument("-R", "--recursive", action="store_true", help="also read subfolders")
 
 
 def connection_options() -> argparse.ArgumentParser:
@@ -167,8 +169,11 @@ def main() -> None:
     for option in ("watch", "wait"):
         if getattr(arguments, option, False) and arguments.output:
             parser().error(f"must not have both --{option} and --output")
-    if arguments.verb == "scan" and arguments.targets and arguments.all_namespaces:
+    has_files = arguments.verb in ("lint", "scan") and (arguments.filename or arguments.targets)
+    if arguments.verb == "scan" and has_files and arguments.all_namespaces:
         parser().error("must not have both --all-namespaces and a FILE")
+    if not has_files and (arguments.verb == "lint" or getattr(arguments, "recursive", False)):
+        parser().error(f"{arguments.verb} needs a FILE")
     try:
         from hotupgrade_kubectl import dispatch  # noqa: PLC0415  (loads slowly)
 

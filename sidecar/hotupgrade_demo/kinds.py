@@ -36,6 +36,13 @@ KINDS = (
     ),
     Kind("coordination.k8s.io/v1", "leases", "Lease"),
     Kind("networking.k8s.io/v1", "networkpolicies", "NetworkPolicy", short=("netpol",)),
+    Kind("rbac.authorization.k8s.io/v1", "rolebindings", "RoleBinding"),
+    Kind(
+        "rbac.authorization.k8s.io/v1",
+        "clusterrolebindings",
+        "ClusterRoleBinding",
+        namespaced=False,
+    ),
     Kind("autoscaling/v2", "horizontalpodautoscalers", "HorizontalPodAutoscaler", short=("hpa",)),
     Kind("keda.sh/v1alpha1", "scaledobjects", "ScaledObject", short=("so",)),
     Kind("authentication.k8s.io/v1", "tokenreviews", "TokenReview", namespaced=False),

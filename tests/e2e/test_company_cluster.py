@@ -95,7 +95,7 @@ def test_enable_refuses_what_would_leave_no_pod(app, namespace):
     owner = {"apiVersion": "v1", "kind": "ConfigMap", "name": "boss", "uid": uid}
     patch(namespace, metadata={"ownerReferences": [{**owner, "controller": True}]})
     assert "its owner is ConfigMap boss" in refusal(app)
-    assert "the owner ConfigMap boss" in plugin(namespace, "scan")
+    assert "the owner ConfigMap boss" in plugin(namespace, "scan", "--verbose")
 
     set_quota(namespace, "1000Mi")  # too little for a second pod, so every dry run is refused
     enable(app, "--ignore-owner")

@@ -144,7 +144,12 @@ COMMANDS = {
     ),
     "scan": Help(
         "show which workloads would keep their pods in a release",
-        "It changes nothing, and works before hotupgrade is installed.",
-        {"Scan the whole cluster": "scan -A", "Scan files, without a cluster": "scan manifests/"},
+        "It changes nothing, and works before hotupgrade is installed. The exit code is 1 for a "
+        "wrong value in a file, and 2 for a file that it cannot read.",
+        {
+            "Scan the whole cluster": "scan -A",
+            "Scan a folder with its subfolders, without a cluster": "scan -R -f manifests/",
+            "Show the field and the remedy of each cause": "scan --verbose",
+        },
     ),
 }

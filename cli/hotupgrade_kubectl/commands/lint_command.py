@@ -2,9 +2,8 @@
 by manifest or by name."""
 
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import chain
 from pathlib import Path
 
 import msgspec
@@ -18,6 +17,7 @@ from hotupgrade_kubectl.client.connection import ConnectionOptions, connect
 from hotupgrade_kubectl.command_failed import CommandFailed
 from hotupgrade_kubectl.lint import choice
 from hotupgrade_kubectl.lint.document import Document, Index, documents
+from hotupgrade_kubectl.lint.enabling import WARN
 from hotupgrade_kubectl.lint.finding import Finding, Severity, as_lines, summary
 from hotupgrade_kubectl.lint.linter import hot_upgrades, lint
 from hotupgrade_kubectl.lint.loader import decoded
@@ -56,9 +56,9 @@ class ClusterReport(msgspec.Struct, frozen=True):
     preflight: dict[str, Sequence[PreflightFinding]]
 
 
-def run_offline(files: Sequence[str], as_json: bool, console: Console) -> int:
+def run_offline(files: Sequence[str], recursive: bool, as_json: bool, console: Console) -> int:
     """The exit code: 1 after an error. Raises CannotLint."""
-    manifests = _read(files)
+    manifests = _read(files, recursive)
     if as_json:
         show_json(console, manifests.findings)
     else:
@@ -67,13 +67,17 @@ def run_offline(files: Sequence[str], as_json: bool, console: Console) -> int:
 
 
 async def run_cluster(
-    targets: Sequence[str], options: ConnectionOptions, as_json: bool, console: Console
+    targets: Sequence[str],
+    recursive: bool,
+    options: ConnectionOptions,
+    as_json: bool,
+    console: Console,
 ) -> int:
     """targets: files, and names of HotUpgrades. The exit code: 1 after an error, or if a hot
     upgrade is blocked. Raises CommandFailed."""
     files = [target for target in targets if _is_file(target)]
     names = [target for target in targets if not _is_file(target)]
-    manifests = _read(files) if files else Manifests()
+    manifests = _read(files, recursive) if files else Manifests()
     results: list[cluster_lint.Preflight] = []
     api, namespace = await connect(options)
     async with api:
@@ -101,32 +105,40 @@ def _is_file(target: str) -> bool:
     return target == STDIN or "/" in target or target.endswith(SUFFIXES) or Path(target).is_file()
 
 
-def _in_folder(target: str) -> list[str]:
-    """The manifests in a folder, as kubectl selects them; or the file itself."""
-    if target == STDIN or not Path(target).is_dir():
-        return [target]
-    found = sorted(Path(target).iterdir())
-    return [str(file) for file in found if file.suffix in SUFFIXES]
+def manifest_files(targets: Sequence[str], recursive: bool) -> list[str]:
+    """Each file once. A folder stands for its manifests, as in kubectl."""
+    return [*dict.fromkeys(file for each in targets for file in _in_folder(each, recursive))]
 
 
-def read_files(files: Sequence[str]) -> tuple[list[Document], list[Finding]]:
-    """The objects, and what is wrong with the texts. Raises CannotLint."""
-    found: list[Document] = []
-    findings: list[Finding] = []
-    for file in chain.from_iterable(map(_in_folder, files)):
-        try:
-            raw = sys.stdin.buffer.read() if file == STDIN else Path(file).read_bytes()
-        except OSError as error:
-            raise CannotLint(f"cannot read {file}: {error.strerror}") from error
-        more, wrong = documents(file, decoded(raw))
-        found += more
-        findings += wrong
-    return found, findings
+def _in_folder(target: str, recursive: bool) -> Iterator[str]:
+    """Leaves out hidden folders, such as .git, and links to folders, which may form a loop. A
+    folder that cannot be listed is returned as a file, so that it is reported."""
+    try:
+        found = None if target == STDIN else sorted(Path(target).iterdir())
+    except OSError:
+        found = None
+    if found is None:
+        yield target
+    for each in found or ():
+        if not each.is_dir():
+            yield from [str(each)] * (each.suffix.lower() in SUFFIXES)
+        elif recursive and not (each.name.startswith(".") or each.is_symlink()):
+            yield from _in_folder(str(each), recursive)
 
 
-def _read(files: Sequence[str]) -> Manifests:
-    found, findings = read_files(files)
-    findings += lint(found)
+def read_file(file: str) -> tuple[list[Document], list[Finding]]:
+    """The objects, and what is wrong with the text. Raises CannotLint."""
+    try:
+        raw = sys.stdin.buffer.read() if file == STDIN else Path(file).read_bytes()
+    except OSError as error:
+        raise CannotLint(f"cannot read {file}: {error.strerror}") from error
+    return documents(file, decoded(raw))
+
+
+def _read(files: Sequence[str], recursive: bool) -> Manifests:
+    read = [read_file(file) for file in manifest_files(files, recursive)]
+    found = [each for more, _ in read for each in more]
+    findings = [*(each for _, wrong in read for each in wrong), *lint(found)]
     is_wrong = any(each.severity is Severity.ERROR for each in findings)
     releases = {} if is_wrong else choice.for_workloads(found)
     has_template = any(each.kind == TEMPLATE_KIND for each in found)
@@ -139,7 +151,27 @@ def _show(manifests: Manifests, console: Console) -> None:
     findings = shown(list(manifests.findings))
     for line in as_lines(findings):
         console.print(line, soft_wrap=True)
-    for name, lines in manifests.releases.items():
-        for text in (f"{name}:", *(f"    {each}" for each in lines)):
+    for title, lines in _grouped(manifests.releases).items():
+        for text in (f"{title}:", *(f"    {each}" for each in lines)):
             show_line(console, text)
-    console.print(summary(len(hot_upgrades(manifests.found)), findings))
+    warnings = sum(each.startswith(WARN) for lines in manifests.releases.values() for each in lines)
+    console.print(summary(len(hot_upgrades(manifests.found)), findings, warnings))
+
+
+def _grouped(releases: Mapping[str, Sequence[str]]) -> dict[str, list[str]]:
+    """Each workload keeps its first line, its warnings, and what is said of no other. Advice that
+    several share follows once, under their names."""
+    owners: dict[str, list[str]] = {}
+    for name, lines in releases.items():
+        for line in (each for each in lines[1:] if not each.startswith(WARN)):
+            owners.setdefault(line, []).append(name)
+    shared = {line: names for line, names in owners.items() if len(names) > 1}
+    groups = {
+        name: [line for at, line in enumerate(lines) if not at or line not in shared]
+        for name, lines in releases.items()
+    }
+    for line, names in shared.items():
+        others = [name for name in releases if name not in names]
+        title = f"all but {', '.join(others)}" if len(others) < len(names) else ", ".join(names)
+        groups.setdefault(f"For {title if others else 'all'}", []).append(line)
+    return groups

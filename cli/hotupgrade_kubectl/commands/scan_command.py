@@ -5,37 +5,75 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+import msgspec
 from rich.console import Console
 
 from hotupgrade_api.resource import KIND
 from hotupgrade_kubectl.client.api_request import NotFound, Refused
 from hotupgrade_kubectl.client.cluster import Cluster
-from hotupgrade_kubectl.commands.lint_command import CannotLint, read_files
-from hotupgrade_kubectl.lint.document import Document
-from hotupgrade_kubectl.lint.finding import Severity
-from hotupgrade_kubectl.lint.scan import Note, Scan, Scanned, scan
-from hotupgrade_kubectl.output.console import show_json, show_line, show_table
+from hotupgrade_kubectl.client.connection import ConnectionOptions
+from hotupgrade_kubectl.commands.help_texts import PROGRAM
+from hotupgrade_kubectl.commands.lint_command import CannotLint, manifest_files, read_file
+from hotupgrade_kubectl.lint.document import NO_OBJECT, Document
+from hotupgrade_kubectl.lint.expectation import RBAC
+from hotupgrade_kubectl.lint.finding import Finding, Severity
+from hotupgrade_kubectl.lint.scan import UNKNOWN, WAYS, Note, Scan, Scanned, scan
+from hotupgrade_kubectl.output.console import show_json, show_line, show_table, show_whole_line
 from hotupgrade_kubectl.output.tables import new_table
 from hotupgrade_operator.for_plugin import objects
 from hotupgrade_operator.for_plugin.features import POLICIES
+from hotupgrade_operator.for_plugin.manifests import Way
+from hotupgrade_operator.for_plugin.objects import Resource
 
-KINDS = {
+IN_NAMESPACES = {
     **{kind: objects.resources.workloads(kind) for kind in objects.HOLD_FIELDS},
     "PersistentVolumeClaim": objects.resources.CLAIMS,
     KIND: objects.resources.HOT_UPGRADES,
     "NetworkPolicy": POLICIES,
-    "Rollout": objects.Resource("argoproj.io", "v1alpha1", "rollouts"),  # only to count them
+    "Service": objects.resources.SERVICES,
+    "ServiceAccount": Resource("", "v1", "serviceaccounts"),
+    "LimitRange": Resource("", "v1", "limitranges"),
+    "PodDisruptionBudget": Resource("policy", "v1", "poddisruptionbudgets"),
+    "RoleBinding": Resource(RBAC, "v1", "rolebindings"),
+    "Role": Resource(RBAC, "v1", "roles"),
+    "Rollout": Resource("argoproj.io", "v1alpha1", "rollouts"),  # only to count them
+}
+OF_CLUSTER = {
+    "ClusterRoleBinding": Resource(RBAC, "v1", "clusterrolebindings"),
+    "ClusterRole": Resource(RBAC, "v1", "clusterroles"),
+    "RuntimeClass": Resource("node.k8s.io", "v1", "runtimeclasses"),
+}
+WRONG_VALUE = 1  # as an exit code, as for `lint`
+SIDE_BY_SIDE, STOP_FIRST = WAYS[Way.SIDE_BY_SIDE], WAYS[Way.STOP_FIRST]
+GROUPS = {  # of the commands, by their way and by whether they need a remedy
+    (SIDE_BY_SIDE, False): "To release side by side (each command replaces the pods once):",
+    (
+        STOP_FIRST,
+        False,
+    ): "To stop first, so that clients wait (each command replaces the pods once):",
+    (SIDE_BY_SIDE, True): "To release side by side, after the remedies that --verbose shows:",
+    (STOP_FIRST, True): "To stop first, after the remedies that --verbose shows:",
+    (UNKNOWN, False): "To enable, with the name of the app's container:",
 }
 
 
-def of_files(files: Sequence[str]) -> Scan:
-    """Raises CannotLint."""
-    found, findings = read_files(files)
-    for each in (each for each in findings if each.severity is Severity.ERROR):
-        raise CannotLint(
-            f"cannot scan {each.file}:{each.line}: {each.message}; {each.remedy}".rstrip("; ")
-        )
-    return scan(found, [*_subfolders(files)])
+def of_files(targets: Sequence[str], recursive: bool, flags: Sequence[str]) -> tuple[Scan, int]:
+    """With the exit code. It goes on after a file that it cannot read."""
+    found: list[Document] = []
+    unreadable: list[Finding] = []
+    for file in manifest_files(targets, recursive):
+        try:
+            more, wrong = read_file(file)
+        except CannotLint as error:
+            unreadable.append(Finding(file=file, line=0, document=0, path="", message=str(error)))
+            continue
+        found += more
+        # A folder may also have data that is no manifest, such as a list in JSON.
+        wrong = [each for each in wrong if file in targets or each.message != NO_OBJECT]
+        unreadable += [each for each in wrong if each.severity is Severity.ERROR]
+    result = scan(found, [] if recursive else [*_subfolders(targets)], flags=flags)
+    code = CannotLint.exit_code if unreadable else WRONG_VALUE * bool(result.errors)
+    return msgspec.structs.replace(result, errors=(*unreadable, *result.errors)), code
 
 
 def _subfolders(files: Sequence[str]) -> Iterator[str]:
@@ -43,17 +81,17 @@ def _subfolders(files: Sequence[str]) -> Iterator[str]:
     for folder in filter(Path.is_dir, map(Path, files)):
         below = sorted(each for each in folder.glob("[!.]*") if each.is_dir())
         if unread := [each.name for each in below if each not in map(Path, files)]:
-            yield f"subfolders of {folder}, unless you name them too: {', '.join(unread)}"
+            yield f"subfolders of {folder}, unless you add -R: {', '.join(unread)}"
 
 
-async def of_cluster(cluster: Cluster, everywhere: bool) -> Scan:
+async def of_cluster(cluster: Cluster, everywhere: bool, flags: Sequence[str]) -> Scan:
     """Raises CommandFailed if the user may list no kind of workload."""
     found: list[Document] = []
     refused: dict[str, Refused] = {}
-    for kind, resource in KINDS.items():
+    for kind, resource in (IN_NAMESPACES | OF_CLUSTER).items():
         named = {"apiVersion": f"{resource.group}/{resource.version}".lstrip("/"), "kind": kind}
         try:
-            items = await cluster.objects(resource, everywhere)
+            items = await cluster.objects(resource, everywhere or kind in OF_CLUSTER)
         except NotFound:  # its CRD is not installed
             continue
         except Refused as error:
@@ -63,53 +101,87 @@ async def of_cluster(cluster: Cluster, everywhere: bool) -> Scan:
     refused.pop("Rollout", None)  # RBAC also refuses a kind that does not exist
     if refused.keys() >= objects.HOLD_FIELDS.keys():
         raise next(iter(refused.values()))
-    return scan(found, [str(error) for error in refused.values()], await cluster.nodes())
+    plurals = ", ".join((IN_NAMESPACES | OF_CLUSTER)[kind].plural for kind in refused)
+    unread = [f"what you may not list: {plurals}"] if refused else []
+    return scan(found, unread, await cluster.nodes(), flags)
 
 
-def show(console: Console, result: Scan, as_json: bool) -> None:
-    if as_json:
+def flags_of(options: ConnectionOptions) -> list[str]:
+    """A printed command must reach the cluster that was scanned."""
+    given = {"--kubeconfig": options.kubeconfig, "--context": options.context}
+    return [word for flag, value in given.items() if value for word in (flag, value)]
+
+
+def show(console: Console, errors: Console, result: Scan, *, as_json: bool, verbose: bool) -> None:
+    """The errors come last, where a person sees them."""
+    if as_json and (result.workloads or not result.errors):
         show_json(console, result)
-        return
-    if not result.workloads:
+    elif result.workloads:
+        _show_table(console, result.workloads)
+        for line in (*(_details(result.workloads) if verbose else ()), *_summary(result, verbose)):
+            show_whole_line(console, line)
+    elif not result.errors:
         show_line(console, "Found no Deployment, StatefulSet or DaemonSet.")
-    else:
-        _show_workloads(console, result)
-    for line in ("Not checked:", *(f"    {each}" for each in result.not_checked)):
-        show_line(console, line)
+        for line in _not_checked(result):
+            show_whole_line(console, line)
+    for each in result.errors:
+        place = f"{each.file}:{each.line}" if each.line else ""
+        text = ": ".join(filter(None, (PROGRAM, place, each.path, each.message)))
+        show_whole_line(errors, f"{text}; {each.remedy}" if each.remedy else text)
 
 
-def _show_workloads(console: Console, result: Scan) -> None:
-    table = new_table(["NAMESPACE", "WORKLOAD", "ENABLED", "RELEASE", "SCOPE"])
-    for each in result.workloads:
-        enabled = "yes" if each.enabled else "no"
-        table.add_row(each.namespace or "-", _name(each), enabled, each.way, each.scope or "-")
+def _show_table(console: Console, rows: Sequence[Scanned]) -> None:
+    has_files = len({(each.namespace, _name(each)) for each in rows}) < len(rows)
+    columns = ["NAMESPACE", "WORKLOAD", "ENABLED", "RELEASE", "SCOPE"]
+    table = new_table([*columns, *["FILE"] * has_files, "WHY"])
+    for each in rows:
+        cells = [each.namespace, _name(each), "yes" if each.enabled else "no", each.way, each.scope]
+        cells += [f"{each.file}:{each.line}"] * has_files
+        cells.append(": ".join(filter(None, (each.cause, each.why))))
+        table.add_row(*(cell or "-" for cell in cells))
     show_table(console, table)
-    for line in _lines(result):
-        show_line(console, line)
 
 
-def _lines(result: Scan) -> Iterator[str]:
-    for each in result.workloads:
+def _details(rows: Sequence[Scanned]) -> Iterator[str]:
+    for each in rows:
         kinds = {
             "Obstacle": each.obstacles,
             "Stops first": each.stops_first_because,
             "Warn": each.warnings,
         }
         if any(kinds.values()):
+            name = f"{_name(each)} in {each.namespace}" if each.namespace else _name(each)
             yield ""
-            yield f"{_name(each)} in {each.namespace}:" if each.namespace else f"{_name(each)}:"
+            yield f"{name} ({each.file}:{each.line}):" if each.file else f"{name}:"
         for title, notes in kinds.items():
             for note in notes:
                 yield from _note_lines(title, note)
-    counts = Counter(each.way for each in result.workloads)
-    yield ""
-    yield f"Workloads: {', '.join(f'{count} {way}' for way, count in counts.most_common())}."
 
 
 def _note_lines(title: str, note: Note) -> Iterator[str]:
+    title = f"{title} ({note.id})" if note.id else title
     yield f"    {title}: {f'{note.field} {note.message}'.strip()}"
     if note.remedy:
         yield f"        Remedy: {note.remedy}"
+
+
+def _summary(result: Scan, verbose: bool) -> Iterator[str]:
+    rows = result.workloads
+    for group, title in GROUPS.items():
+        found = (
+            e.enable for e in rows if e.enable and (e.enable.way, e.enable.needs_remedy) == group
+        )
+        if commands := dict.fromkeys(f"    {each.command}" for each in found):
+            yield from ("", title, *commands)
+    counts = ", ".join(f"{n} {way}" for way, n in Counter(each.way for each in rows).most_common())
+    yield from ("", f"Workloads: {counts}. Warnings: {sum(len(each.warnings) for each in rows)}.")
+    if not verbose and any(each.why or each.warnings for each in rows):
+        yield "--verbose shows details and remedies. docs/rolling-updates.md explains each ID."
+    yield from _not_checked(result)
+
+
+def _not_checked(result: Scan) -> list[str]:
+    return ["Not checked:", *(f"    {each}" for each in result.not_checked)]
 
 
 def _name(workload: Scanned) -> str:

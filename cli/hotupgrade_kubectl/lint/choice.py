@@ -1,9 +1,11 @@
 """Pure: chooses the scope, the overlap and the settings for a stop of a HotUpgrade, by the
 operator's table, and says what follows for the workloads in manifests."""
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from pathlib import PurePath
 
 import msgspec
 
@@ -14,13 +16,22 @@ from hotupgrade_kubectl.lint import enabling
 from hotupgrade_kubectl.lint.document import Document, Index
 from hotupgrade_kubectl.lint.enabling import CannotEnable, Object, UnknownContainer
 from hotupgrade_kubectl.lint.linter import hot_upgrades
-from hotupgrade_kubectl.lint.pods import workload_of
+from hotupgrade_kubectl.lint.pods import is_patch, is_workload, workload_of
+from hotupgrade_kubectl.lint.prediction import predicted
 from hotupgrade_operator.for_plugin import objects
-from hotupgrade_operator.for_plugin.manifests import Delivery, NotInjected, Planned, plan_release
+from hotupgrade_operator.for_plugin.manifests import (
+    CauseId,
+    Delivery,
+    NotInjected,
+    Planned,
+    plan_release,
+    scope_of,
+)
 
 CANNOT_PLAN = (CannotEnable, NotInjected, ValueError)
 # Seconds. If no version can go back, a longer window protects nobody, and pipelines wait for it.
 SHORT_WINDOW = 5
+REPORTED = (CauseId.NO_LAUNCHER, CauseId.IMAGE_NOT_FOLLOWED)  # by findings of `lint`
 
 
 @dataclass(frozen=True)
@@ -32,6 +43,9 @@ class Options:
     overlap: Overlap | None = None
     whole_images: bool = True
     is_releasing: bool = False
+
+
+UNASKED = Options()
 
 
 def chosen(spec: Object, workload: objects.Workload, options: Options) -> Object:
@@ -102,45 +116,73 @@ def _delivered(spec: Object, workload: objects.Workload, options: Options) -> De
     return plan_release(typed, workload, whole_images=options.whole_images).delivery
 
 
-def is_workload(document: Document) -> bool:
-    return document.api_version == objects.APPS and document.kind in objects.HOLD_FIELDS
-
-
 def workloads_with_specs(
     found: Sequence[Document],
 ) -> Iterator[tuple[Document, HotUpgradeSpec | None]]:
-    """The spec is None unless the workload's HotUpgrade is among the objects."""
-    specs = {}
+    """The spec is None unless the workload's HotUpgrade is among the objects.
+
+    Folders may have several variants of a workload. Then each gets the nearest HotUpgrade, and one
+    without the label only that of its own file.
+    """
+    specs: dict[tuple[str, str, str], list[tuple[str, HotUpgradeSpec]]] = {}
     for each in hot_upgrades(found):
         with suppress(msgspec.ValidationError):
             spec = msgspec.convert(objects.without_nulls(each.value.get("spec")), HotUpgradeSpec)
-            specs[each.namespace, spec.workload_ref.kind, spec.workload_ref.name] = spec
-    for each in filter(is_workload, found):
-        yield each, specs.get((each.namespace, each.kind, each.name))
+            key = each.namespace, spec.workload_ref.kind, spec.workload_ref.name
+            specs.setdefault(key, []).append((each.file, spec))
+    workloads = [*filter(is_workload, found)]
+    counts = Counter((each.namespace, each.kind, each.name) for each in workloads)
+    for each in workloads:
+        key = each.namespace, each.kind, each.name
+        own = specs.get(key, [])
+        if counts[key] > 1 and LABEL_NAME not in str(each.value.get("spec")):
+            own = [(file, spec) for file, spec in own if file == each.file]
+        nearness = [len(_around(file) & _around(each.file)) for file, _ in own]
+        yield each, own[nearness.index(max(nearness))][1] if own else None
 
 
-def planned(document: Document, spec: HotUpgradeSpec | None, index: Index) -> Planned:
-    """Without a spec, for the one that `enable` would write. Raises CANNOT_PLAN."""
-    template = _template(document)
+def _around(file: str) -> set[PurePath]:
+    return {PurePath(file), *PurePath(file).parents}
+
+
+def planned(
+    document: Document, spec: HotUpgradeSpec | None, index: Index, options: Options = UNASKED
+) -> Planned:
+    """For the spec that `enable` would write with these options. Without any, an existing spec
+    stays. Raises CANNOT_PLAN."""
+    template, after = _template(document), spec
     if spec is None:
         plain = enabling.new_spec(document.kind, document.name)
         plain["container"] = enabling.find_container(template, document.name, "").name
         workload = workload_of(document, msgspec.convert(plain, HotUpgradeSpec), index)
-        spec = msgspec.convert(chosen(plain, workload, Options()), HotUpgradeSpec)
-    return plan_release(spec, workload_of(document, spec, index), whole_images=True)
+        after = msgspec.convert(chosen(plain, workload, options), HotUpgradeSpec)
+    else:
+        workload = workload_of(document, spec, index)
+    if spec is not None and options != UNASKED:
+        scope = options.scope or scope_of(spec)
+        asked = _with(msgspec.to_builtins(spec), scope, options.overlap)
+        after = msgspec.convert(
+            revised(asked, workload, options, spec.handoff.overlap), HotUpgradeSpec
+        )
+    assert after is not None
+    return predicted(document, workload, after, index, is_enabled=spec is not None)
 
 
 def for_workloads(found: Sequence[Document]) -> dict[str, list[str]]:
-    """What a release of each workload in the files will do, by KIND/NAME."""
+    """What a release of each workload in the files will do, by KIND/NAME. Those of the same name
+    also have their place."""
     index, lines = Index(found), {}
-    for each, spec in workloads_with_specs(found):
+    workloads = [(each, spec) for each, spec in workloads_with_specs(found) if not is_patch(each)]
+    counts = Counter((each.kind, each.name) for each, _ in workloads)
+    for each, spec in workloads:
         name = f"{each.kind.lower()}/{each.name}"
+        name += f" ({each.file}:{each.line(())})" * (counts[each.kind, each.name] > 1)
         try:
             lines[name] = _explain(each, spec, index)
         except UnknownContainer as error:
-            lines[name] = [f"Warn: `enable` {error}"]
+            lines[name] = [f"{enabling.WARN}`enable` {error}"]
         except CANNOT_PLAN as error:
-            lines[name] = [f"Warn: it cannot go hot: {error}"]
+            lines[name] = [] if spec else [f"{enabling.WARN}it cannot go hot: {error}"]
     return {name: text for name, text in lines.items() if text}
 
 
@@ -155,7 +197,8 @@ def _explain(document: Document, spec: HotUpgradeSpec | None, index: Index) -> l
         return []
     found = planned(document, spec, index)
     if spec is not None:
-        return [] if found.delivery.obstacles else enabling.what_goes_hot(found)
+        is_reported = any(e.check or e.finding.id in REPORTED for e in found.delivery.obstacles)
+        return [] if is_reported else enabling.what_goes_hot(found)
     is_whole = found.delivery.scope is OciScope.IMAGE
     scope = "Image, if the chart has images.whole," if is_whole else "Path"
     choice = f"`enable` would choose scope {scope} and overlap {found.facts.spec.handoff.overlap}."

@@ -2,19 +2,22 @@
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import Any, TypeVar
 
+import msgspec
 import yaml
 
 from hotupgrade_kubectl.lint import nodes
 from hotupgrade_kubectl.lint.finding import Finding, Path, Severity, written
 from hotupgrade_kubectl.lint.loader import Loader, parts
-from hotupgrade_operator.for_plugin.objects import NodeObject
+from hotupgrade_operator.for_plugin.objects import NodeObject, without_nulls
 
 Object = dict[str, Any]
+T = TypeVar("T")
+NO_OBJECT = "is not an object"
 # A warning, because kubectl accepts it. Other tools do not.
 DUPLICATE = ("is a duplicate key: kubectl uses the last one", "remove one", Severity.WARNING)
-TEMPLATE = "if this is a chart's template, use `helm template CHART | kubectl hotupgrade lint -`"
+TEMPLATE = "if this is a chart's template, pipe `helm template CHART` into this command, as file -"
 
 
 @dataclass(frozen=True)
@@ -49,6 +52,13 @@ class Document:
     def namespace(self) -> str:
         """Empty for the namespace of kubectl's context."""
         return self._of_metadata("namespace")
+
+    def read(self, kind: type[T]) -> T | None:
+        """None if the API server would refuse it."""
+        try:
+            return msgspec.convert(without_nulls(self.value), kind)
+        except msgspec.ValidationError:
+            return None
 
     def _of_metadata(self, field: str) -> str:
         metadata = self.value.get("metadata")
@@ -123,7 +133,7 @@ def documents(file: str, text: str) -> tuple[list[Document], list[Finding]]:
                     continue
                 if not isinstance(value, dict):
                     remedy = "must have kind, metadata and spec"
-                    findings.append(place.finding((), "is not an object", remedy))
+                    findings.append(place.finding((), NO_OBJECT, remedy))
                     continue
                 whole = replace(place, value=value)
                 findings += [whole.finding(path, *DUPLICATE) for path in duplicates]
@@ -188,11 +198,11 @@ class Index:
     def __init__(self, found: Iterable[Document] = (), nodes: Sequence[NodeObject] = ()) -> None:
         self.nodes = nodes  # empty unless the objects come from a cluster
         self._named: dict[tuple[str, str, str, str], Document] = {}
-        self._names: dict[tuple[str, str], list[str]] = {}
+        self._of_kind: dict[tuple[str, str], list[Document]] = {}
         for each in found:
             group, kind = each.api_version.rpartition("/")[0], each.kind.lower()
             self._named.setdefault((group, kind, each.namespace, each.name), each)
-            self._names.setdefault((group, kind), []).append(each.name)
+            self._of_kind.setdefault((group, kind), []).append(each)
 
     def find(self, group: str, kind: str, namespace: str, name: str) -> Document | None:
         """In any version. group: empty for the core API. kind: case-insensitive."""
@@ -200,4 +210,9 @@ class Index:
 
     def names(self, group: str, kind: str) -> list[str]:
         """In every namespace."""
-        return self._names.get((group, kind.lower()), [])
+        return [each.name for each in self.near(group, kind, "")]
+
+    def near(self, group: str, kind: str, namespace: str) -> list[Document]:
+        """Those that may be in this namespace. A manifest without one may be in any."""
+        found = self._of_kind.get((group, kind.lower()), [])
+        return [each for each in found if not namespace or each.namespace in ("", namespace)]

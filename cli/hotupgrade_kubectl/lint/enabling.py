@@ -18,6 +18,7 @@ from hotupgrade_operator.for_plugin.statuses import PreflightCheck
 
 Object = dict[str, Any]
 
+WARN = "Warn: "  # begins each line that `lint` counts as a warning
 DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container"
 # The API server and controllers write these; they do not belong into a manifest.
 RECORDED = (
@@ -197,7 +198,7 @@ def what_goes_hot(found: Planned) -> list[str]:
             f"Goes hot: a new image of {app} that changes only its code or assets{checksums}.",
             f"Gets a rolling update: a new base image or runtime{containers}, and other changes of "
             "the pod template.",
-            "So does code that names its own files by an absolute path. The status then says why.",
+            "Code that names its own files by an absolute path also gets a rolling update.",
             *[NEW_BASE] * _goes_hot_with_scope_image(found, spec.handoff.overlap),
         ]
     if names := facts.reruns.names:
@@ -239,7 +240,7 @@ def _about_backups(facts: Facts, planned: Delivery) -> list[str]:
 def warnings(found: Planned) -> list[str]:
     """Of a workload whose releases go hot."""
     texts = [*found.unprobed, *(each.message for each in found.delivery.warnings)]
-    return [] if found.delivery.obstacles else [f"Warn: {each}" for each in texts]
+    return [] if found.delivery.obstacles else [f"{WARN}{each}" for each in texts]
 
 
 def _about_the_stop(facts: Facts, planned: Delivery) -> list[str]:
@@ -287,7 +288,7 @@ def with_other_overlap(found: Planned, overlap: Overlap) -> Delivery:
     facts, changed = found.facts, msgspec.structs.replace
     spec = changed(facts.spec, handoff=changed(facts.spec.handoff, overlap=overlap))
     return manifests.plan_release(
-        spec, facts.workload, whole_images=facts.can_change_images
+        spec, facts.workload, whole_images=facts.can_change_images, expected=found.expected
     ).delivery
 
 
@@ -300,10 +301,10 @@ def _not_hot(facts: Facts, planned: Delivery) -> str:
 def _why_not_hot(found: Planned) -> list[str]:
     planned = found.delivery
     result = _not_hot(found.facts, planned)
-    lines = [f"Warn: {result}: {each.message}" for each in planned.obstacles]
+    lines = [f"{WARN}{result}: {each.message}" for each in planned.obstacles]
     lines += [SHORT_GAP] * (found.facts.spec.handoff.shorten_gap and not planned.may_overlap)
-    if any(each.check is PreflightCheck.ADMISSION for each in planned.obstacles):
-        return lines
+    if any(each.check in (PreflightCheck.ADMISSION, None) for each in planned.obstacles):
+        return lines  # the table alone cannot tell whether other options would help
     if _goes_hot_with_scope_image(found, Overlap.NEVER):
         lines.append(STOP_INSTEAD.format(scope=" --scope Image"))
     elif with_other_overlap(found, Overlap.NEVER).stops_first:

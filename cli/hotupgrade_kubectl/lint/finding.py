@@ -56,7 +56,7 @@ def as_lines(findings: Iterable[Finding]) -> list[Text]:
     return shown
 
 
-def summary(checked: int, findings: list[Finding]) -> str:
+def summary(checked: int, findings: list[Finding], more_warnings: int = 0) -> str:
     errors = sum(1 for each in findings if each.severity is Severity.ERROR)
-    warnings = len(findings) - errors
+    warnings = len(findings) - errors + more_warnings
     return f"HotUpgrades checked: {checked}; errors: {errors}; warnings: {warnings}"

@@ -15,7 +15,15 @@ import msgspec
 from hotupgrade_api import crd
 from hotupgrade_api.analysis import AnalysisTemplateSpec
 from hotupgrade_api.resource import GROUP, KIND, TEMPLATE_KIND, HotUpgradeSpec
-from hotupgrade_kubectl.lint import kinds, object_metadata, pods, references, structure, urls
+from hotupgrade_kubectl.lint import (
+    kinds,
+    object_metadata,
+    pods,
+    prediction,
+    references,
+    structure,
+    urls,
+)
 from hotupgrade_kubectl.lint.document import Document, Index
 from hotupgrade_kubectl.lint.finding import Finding, Path, Severity
 from hotupgrade_operator.for_plugin.features import cel, problem_of_spec, template_problem
@@ -54,16 +62,24 @@ def lint(found: Sequence[Document]) -> list[Finding]:
             wrong = object_metadata.wrong(each.value.get("metadata") or {}, each.written)
             if each.kind in (KIND, TEMPLATE_KIND):
                 findings += _one(each, index, not wrong)
+            elif pods.is_workload(each):
+                findings += pods.wrong_types(each)
         findings += [each.finding(*one) for one in wrong]
     return findings
+
+
+def against_schema(document: Document) -> list[Finding]:
+    """Unknown fields, types and bounds."""
+    value = structure.without_empty(document.value, _schema(document.kind))
+    wrong = structure.wrong(value, _validator(document.kind), document.written)
+    return [document.finding(*one) for one in wrong]
 
 
 def _one(document: Document, rest: Index, has_metadata: bool) -> list[Finding]:
     """has_metadata: whether its metadata is valid."""
     schema = _schema(document.kind)
     value = structure.without_empty(document.value, schema)
-    wrong = structure.wrong(value, _validator(document.kind), document.written)
-    findings = [document.finding(*one) for one in wrong]
+    findings = against_schema(document)
     if findings or not has_metadata:
         return findings
     if findings := _name(document):
@@ -88,6 +104,9 @@ def _as_operator(document: Document, value: dict[str, Any], rest: Index) -> list
         return [document.finding(("spec",), decode_problem(error))]
     why = problem_of_spec(spec) or references.problem_of_templates(document, spec, rest)
     found = [*_reported(document, why), *references.absent_templates(document, spec, rest)]
+    if spec.artifact is None:  # no error: the first named version may follow later
+        advice = (prediction.NO_ARTIFACT, prediction.FOLLOW, Severity.WARNING)
+        found.append(document.finding(("spec", "artifact"), *advice))
     found += pods.checked(document, spec, rest)
     return [*found, *references.checked_route(document, spec, rest), *urls.checked(document)]
 

@@ -40,10 +40,12 @@ def checked(hot_upgrade: Document, spec: HotUpgradeSpec, rest: Index) -> list[Fi
         remedy = f"did you mean {names}?" if names else "check both files together"
         message = f"{ref.kind} {ref.name} is not in these files: its pods were not checked"
         return [hot_upgrade.finding(("spec", "workloadRef"), message, remedy, Severity.WARNING)]
+    if is_workload(workload) and wrong_types(workload):
+        return []  # they are reported for each workload
     try:
         whole = msgspec.convert(without_nulls(workload.value.get("spec")), Object)
         raw = msgspec.convert(whole.get("template"), Object)
-        if found := _misfits(workload, raw):
+        if found := _misfits(workload, whole):
             return found
         template = msgspec.convert(raw, Template)
     except msgspec.ValidationError as error:
@@ -66,6 +68,32 @@ def checked(hot_upgrade: Document, spec: HotUpgradeSpec, rest: Index) -> list[Fi
     for each in planned.unprobed:
         found.append(workload.finding(CONTAINERS, each, "set spec.health", Severity.WARNING))
     return found
+
+
+def is_workload(document: Document) -> bool:
+    return document.api_version == objects.APPS and document.kind in objects.HOLD_FIELDS
+
+
+def is_patch(workload: Document) -> bool:
+    """Whether a file has only a part of it: no containers, or neither images nor a selector."""
+    spec = part = workload.value.get("spec") or {}
+    for name in ("template", "spec", "containers"):
+        part = (part.get(name) or {}) if isinstance(part, dict) else None
+    is_list = isinstance(part, list) and all(isinstance(each, dict) for each in part)
+    has_no_image = is_list and not (spec.get("selector") or any(e.get("image") for e in part or ()))
+    return bool(workload.file) and (part == {} or has_no_image)
+
+
+def wrong_types(workload: Document) -> list[Finding]:
+    """Values that the API server refuses. A patch may lack required fields."""
+    whole = without_nulls(workload.value.get("spec") or {})
+    try:  # 50 times faster than the schema, which only names the places
+        msgspec.convert(whole, objects.pod_template.WorkloadSpec)
+        pod = whole.get("template", {}).get("spec", {})
+        return [workload.finding((*TEMPLATE, *path), what) for path, what, _ in _quantities(pod)]
+    except msgspec.ValidationError as error:
+        found = _misfits(workload, whole) or [workload.finding(("spec",), str(error))]
+    return [each for each in found if each.message != "is missing" or not is_patch(workload)]
 
 
 def workload_of(document: Document, spec: HotUpgradeSpec, rest: Index) -> Workload:
@@ -92,15 +120,17 @@ def workload_of(document: Document, spec: HotUpgradeSpec, rest: Index) -> Worklo
     return replace(workload, claims=claims)
 
 
-def _misfits(workload: Document, template: Object) -> list[Finding]:
-    """Fields of the template that the API server refuses."""
+def _misfits(workload: Document, spec: Any) -> list[Finding]:
+    """Fields of the workload's spec that the API server refuses."""
+    wrong = structure.wrong(spec, _validator(), lambda path: workload.written(("spec", *path)))
+    if wrong or "template" not in spec:
+        return [workload.finding(("spec", *path), what, remedy) for path, what, remedy in wrong]
 
     def written(path: Path) -> str:
         return workload.written((*TEMPLATE, *path))
 
-    wrong = structure.wrong(template, _template_validator(), written)
-    wrong = wrong or list(_quantities(template["spec"]))
-    wrong = wrong or object_metadata.wrong(template.get("metadata") or {}, written)
+    wrong = list(_quantities(spec["template"]["spec"]))
+    wrong = wrong or object_metadata.wrong(spec["template"].get("metadata") or {}, written)
     return [workload.finding((*TEMPLATE, *path), what, remedy) for path, what, remedy in wrong]
 
 
@@ -150,14 +180,15 @@ def _selector(workload: Document, raw: Any, template: Template) -> list[Finding]
 
 
 @cache
-def _template_validator() -> jsonschema.Draft4Validator:
-    types = [Template, objects.pod_template.VolumeSource]
+def _validator() -> jsonschema.Draft4Validator:
+    types = [objects.pod_template.WorkloadSpec, objects.pod_template.VolumeSource]
     schemas, definitions = msgspec.json.schema_components(types)
-    template, source = (structural(each, definitions, {}) for each in schemas)
+    spec, source = (structural(each, definitions, {}) for each in schemas)
+    template = spec["properties"]["template"]
     volume = template["properties"]["spec"]["properties"]["volumes"]["items"]
     volume |= {"properties": {"name": {"type": "string"}}, "required": ["name"]}
     volume["additionalProperties"] = source  # each kind of volume has a key of its own
-    return jsonschema.Draft4Validator(template)
+    return jsonschema.Draft4Validator(spec)
 
 
 def _quantities(spec: Object) -> Iterator[structure.Wrong]:

@@ -1,19 +1,23 @@
-"""Pure: how a release of each workload would be delivered, by the operator's table."""
+"""Pure: how a release of each workload would be delivered, why, and which command enables it."""
 
+import shlex
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 import msgspec
 
+from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.handoff import Overlap
-from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec, NetworkPolicyMode
-from hotupgrade_kubectl.lint import kinds, network
-from hotupgrade_kubectl.lint.choice import CANNOT_PLAN, is_workload, planned, workloads_with_specs
+from hotupgrade_api.resource import GROUP, LABEL_NAME, HotUpgradeSpec
+from hotupgrade_kubectl.lint import finding, kinds, linter, pods
+from hotupgrade_kubectl.lint.choice import CANNOT_PLAN, Options, planned, workloads_with_specs
 from hotupgrade_kubectl.lint.document import Document, Index
 from hotupgrade_kubectl.lint.enabling import UnknownContainer, timers, with_other_overlap
-from hotupgrade_operator.for_plugin.features import POLICY_KIND
-from hotupgrade_operator.for_plugin.manifests import Finding, Planned, Way, owner
+from hotupgrade_kubectl.lint.expectation import NO_PORT
+from hotupgrade_kubectl.lint.prediction import Predicted
+from hotupgrade_operator.for_plugin import manifests
+from hotupgrade_operator.for_plugin.manifests import CauseId, Finding, NotInjected, Planned, Way
 from hotupgrade_operator.for_plugin.objects import NodeObject
 
 WAYS = {
@@ -26,28 +30,44 @@ WAYS = {
 }
 UNKNOWN = "unknown"
 NEVER_CHECKED = (
-    "the images: a release rolls if it changes ENTRYPOINT or CMD, and with scope Path also if it "
-    "changes the base image or the runtime",
-    "the running program: its free memory, its locks and its kinds of sockets",
-    "the chart of hotupgrade: scope Image needs images.whole",
-    "quotas, policies and other webhooks: `enable` tries them before it changes a workload",
+    "the next release: it rolls if it changes more than the image, or the image's command, or with "
+    "scope Path its base image",
+    "the running app: where it really connects, its locks and sockets, and whether its memory and "
+    "CPU limits allow a second process",
+    "the chart of hotupgrade: this assumes images.whole, and the default ports and version labels",
+    "quotas, policies and most other webhooks: `enable` tries them before it changes a workload",
 )
-POD_FIELDS = {"template", "jobTemplate", "containers"}
 NO_NODES = "the nodes: they need Linux 5.19 or later, and containerd"
+OF_NODES = "the nodes, except for their version of Linux"
+OTHER_FILES = "role bindings, Services, claims and NetworkPolicies that are not in these files"
+POD_FIELDS = {"template", "jobTemplate", "containers"}
 SPEC_UNKNOWN = "it has the label {label}, but its HotUpgrade was not found; this is for a new one"
+# What `enable` chooses only if it is told to.
+ALTERNATIVES = (Options(scope=OciScope.IMAGE), Options(overlap=Overlap.NEVER))
 
 
 class Note(msgspec.Struct, frozen=True):
-    """field: empty if the message names the place."""
+    """field: empty if the message names the place. id: as in docs/rolling-updates.md; most
+    warnings have none."""
 
     field: str = ""
     message: str = ""
     remedy: str = ""
+    id: str = ""
+
+
+class Enabling(msgspec.Struct, frozen=True, rename="camel"):
+    """way: of releases after the command. needs_remedy: only after the obstacles' remedies."""
+
+    command: str
+    way: str
+    needs_remedy: bool = False
 
 
 class Scanned(msgspec.Struct, frozen=True, rename="camel"):
     """enabled: it has a HotUpgrade; otherwise the rest is for the one that `enable` would write.
-    scope: empty unless it goes hot."""
+    scope: empty unless it goes hot. cause, why: the ID and a few words for any other way than side
+    by side. enable: None if no such command would keep its pods, or none is needed."""
 
     namespace: str
     kind: str
@@ -58,63 +78,136 @@ class Scanned(msgspec.Struct, frozen=True, rename="camel"):
     obstacles: tuple[Note, ...] = ()
     stops_first_because: tuple[Note, ...] = ()
     warnings: tuple[Note, ...] = ()
+    cause: str = ""
+    why: str = ""
+    enable: Enabling | None = None
+    file: str = ""  # empty in a cluster
+    line: int = 0
 
 
 class Scan(msgspec.Struct, frozen=True, rename="camel"):
-    """The JSON output."""
+    """The JSON output. errors: what is wrong in the files."""
 
     workloads: tuple[Scanned, ...]
     not_checked: tuple[str, ...]
+    errors: tuple[finding.Finding, ...] = ()
+
+
+@dataclass(frozen=True)
+class _Workload:
+    document: Document
+    spec: HotUpgradeSpec | None
+    index: Index
+    flags: Sequence[str]  # that select the cluster
+
+    def command(self, options: Options, *more: str) -> str:
+        document = self.document
+        words = ["kubectl", "hotupgrade", "enable", f"{document.kind.lower()}/{document.name}"]
+        words += ["--namespace", document.namespace] if document.namespace else []
+        words += ["--scope", options.scope.value] if options.scope else []
+        words += ["--overlap", options.overlap.value] if options.overlap else []
+        return shlex.join([*words, *more, *self.flags])
 
 
 def scan(
-    found: Sequence[Document], unread: Sequence[str] = (), nodes: Sequence[NodeObject] = ()
+    found: Sequence[Document],
+    unread: Sequence[str] = (),
+    nodes: Sequence[NodeObject] = (),
+    flags: Sequence[str] = (),
 ) -> Scan:
-    """unread: what is missing among the objects, and why."""
-    index = Index(found, nodes)
-    policies = [each for each in found if (each.api_version, each.kind) == POLICY_KIND]
-    rows = (_scanned(each, spec, index, policies) for each, spec in workloads_with_specs(found))
-    ordered = sorted(rows, key=lambda row: (row.namespace, row.kind, row.name))
-    return Scan(
-        tuple(ordered), (*unread, *_skipped(found), *NEVER_CHECKED, *([] if nodes else [NO_NODES]))
-    )
+    """unread: what is missing among the objects, and why. flags: for each `enable` command."""
+    index, rows = Index(found, nodes), []
+    errors, of_wrong_specs = _wrong_hot_upgrades(found)
+    for each, spec in workloads_with_specs(found):
+        place = {"file": each.file, "line": each.line(()) if each.file else 0}
+        row = Scanned(each.namespace, each.kind, each.name, bool(spec), UNKNOWN)
+        row = msgspec.structs.replace(row, **place)
+        errors += (wrong := pods.wrong_types(each) if each.file else [])
+        if wrong := wrong or of_wrong_specs.get((each.namespace, each.kind, each.name), []):
+            why = f"an error in {wrong[0].file}:{wrong[0].line}"
+            rows.append(msgspec.structs.replace(row, why=why))
+        elif not pods.is_patch(each):
+            rows.append(_scanned(row, _Workload(each, spec, index, flags)))
+    rows.sort(key=lambda row: (row.namespace, row.kind, row.name, row.file, row.line))
+    rest = [OTHER_FILES] * any(each.file for each in found) + [OF_NODES if nodes else NO_NODES]
+    return Scan(tuple(rows), (*unread, *_skipped(found), *NEVER_CHECKED, *rest), tuple(errors))
+
+
+def _wrong_hot_upgrades(
+    found: Sequence[Document],
+) -> tuple[list[finding.Finding], dict[tuple[str, str, str], list[finding.Finding]]]:
+    """All errors, and the same by the workload that each HotUpgrade names."""
+    errors, by_workload = [], {}
+    for each in (each for each in linter.hot_upgrades(found) if each.file):
+        errors += (wrong := linter.against_schema(each))
+        spec = each.value.get("spec")
+        if isinstance(spec, dict) and isinstance(ref := spec.get("workloadRef"), dict):
+            by_workload[each.namespace, str(ref.get("kind")), str(ref.get("name"))] = wrong
+    return errors, by_workload
 
 
 def _skipped(found: Sequence[Document]) -> Iterator[str]:
-    """Objects that have pods, and those with a wrong kind."""
-    others = Counter[str]()
-    for each in (each for each in found if not is_workload(each)):
+    """Objects that have pods, those with a wrong kind, and parts of workloads."""
+    others, patches = Counter[str](), []
+    for each in found:
         spec = each.value.get("spec")
-        if each.kind and (wrong := kinds.wrong(each.api_version, each.kind)):
+        if pods.is_workload(each):
+            patches += [f"{each.file}:{each.line(())}"] * pods.is_patch(each)
+        elif (each.kind or GROUP in each.api_version) and (
+            wrong := kinds.wrong(each.api_version, each.kind)
+        ):
             (field,), what, remedy = wrong[0]
             yield f"{each.file}:{each.line((field,))}: {field} {what}; {remedy}"
         elif each.kind == "Rollout" or (isinstance(spec, dict) and POD_FIELDS & spec.keys()):
             others[each.kind or "without a kind"] += 1
+    if patches:
+        yield f"incomplete workloads, such as patches for kustomize: {', '.join(patches)}"
     if others:
         yield f"other kinds of workload: {', '.join(f'{n} {k}' for k, n in sorted(others.items()))}"
 
 
-def _scanned(
-    document: Document, spec: HotUpgradeSpec | None, index: Index, policies: Sequence[Document]
-) -> Scanned:
-    row = Scanned(document.namespace, document.kind, document.name, bool(spec), WAYS[Way.ROLLING])
+def _scanned(row: Scanned, workload: _Workload) -> Scanned:
     try:
-        return _filled(row, planned(document, spec, index), policies)
+        plan = planned(workload.document, workload.spec, workload.index)
     except UnknownContainer as error:
-        return msgspec.structs.replace(
-            row, way=UNKNOWN, warnings=(Note(message=f"`enable` {error}"),)
+        asking = Enabling(workload.command(Options(), "--container", "NAME"), UNKNOWN)
+        notes, why = (
+            (Note(message=f"`enable` {error}"),),
+            "it is not clear which container is the app",
+        )
+        return msgspec.structs.replace(row, warnings=notes, why=why, enable=asking)
+    except NotInjected as error:
+        words = str(error).removeprefix("cannot inject: ").partition(", ")[0].partition(": ")[0]
+        return _rolling(
+            row, Way.ROLLING, [Predicted("", str(error), "", False, CauseId.NO_LAUNCHER, words)]
         )
     except CANNOT_PLAN as error:
-        return msgspec.structs.replace(row, obstacles=(Note(message=str(error)),))
+        return _rolling(row, Way.ROLLING, [Finding("", str(error), id=CauseId.UNREADABLE_TEMPLATE)])
+    obstacles = [each.finding for each in plan.delivery.obstacles]
+    if not row.enabled and (owner := next(manifests.owner(plan.facts), None)):  # `enable` refuses
+        return _rolling(row, Way.ROLLING, [replace(owner, id=CauseId.HAS_OWNER), *obstacles])
+    if not obstacles:
+        enable = (
+            None if row.enabled else Enabling(workload.command(Options()), WAYS[plan.delivery.way])
+        )
+        return msgspec.structs.replace(_hot(row, plan), enable=enable)
+    row = _rolling(row, plan.delivery.way, obstacles)
+    first, reasons = plan.delivery.obstacles[0], _why_alone(plan)
+    if first.cause is manifests.Cause.NO_OVERLAP or row.cause == CauseId.POD_CANNOT_STOP:
+        row = msgspec.structs.replace(row, why=f"{row.why}, and {_words(reasons[0], plan)}")
+    return msgspec.structs.replace(row, enable=_way_out(workload, plan))
 
 
-def _filled(row: Scanned, plan: Planned, policies: Sequence[Document]) -> Scanned:
-    found = plan.delivery
-    obstacles = [] if row.enabled else [*owner(plan.facts)]  # `enable` refuses it
-    if obstacles := obstacles + [each.finding for each in found.obstacles]:
-        way = WAYS[Way.ROLLING if found.way else None]
-        return msgspec.structs.replace(row, way=way, obstacles=_notes(obstacles))
-    texts = plan.unprobed
+def _rolling(row: Scanned, way: Way | None, obstacles: Sequence[Finding]) -> Scanned:
+    first = obstacles[0]
+    return msgspec.structs.replace(
+        row, way=WAYS[way], obstacles=_notes(obstacles), cause=str(first.id), why=_words(first)
+    )
+
+
+def _hot(row: Scanned, plan: Planned) -> Scanned:
+    found, texts, reasons = plan.delivery, plan.unprobed, _why_alone(plan)
+    first = next((each.finding for each in found.reasons), None)  # as in the status
     if LABEL_NAME in plan.facts.workload.spec.template.metadata.labels and not row.enabled:
         texts.append(SPEC_UNKNOWN.format(label=LABEL_NAME))
     warnings = [*(Finding("", text) for text in texts), *(each.finding for each in found.warnings)]
@@ -123,19 +216,37 @@ def _filled(row: Scanned, plan: Planned, policies: Sequence[Document]) -> Scanne
         row,
         way=WAYS[found.way],
         scope=found.scope.value,
-        stops_first_because=_notes([replace(each, remedy="") for each in _why_alone(plan)]),
-        warnings=_notes([*warnings, *_blocked_agent(row, plan, policies)]),
+        stops_first_because=_notes([replace(each, remedy="") for each in reasons]),
+        warnings=_notes(warnings),
+        cause=str(first.id) if first else "",
+        why=", and ".join(
+            dict.fromkeys(_words(each, plan) for each in (first, *reasons[:1]) if each)
+        ),
     )
 
 
-def _blocked_agent(row: Scanned, plan: Planned, policies: Sequence[Document]) -> Iterator[Finding]:
-    labels = plan.facts.workload.spec.template.metadata.labels
-    names = network.blocking(policies, row.namespace, labels, row.name)
-    if names and plan.facts.spec.network_policy.mode is NetworkPolicyMode.VERIFY:
-        remedy = "`enable` opens it, if you may create NetworkPolicies"
-        if row.enabled:
-            remedy = "set spec.networkPolicy.mode to Manage, or releases get a rolling update"
-        yield Finding("", network.describe(names), remedy)
+def _way_out(workload: _Workload, plain: Planned) -> Enabling | None:
+    """The first options with which releases go hot, or else those that need the fewest remedies."""
+    plans = {Options(): plain}
+    for options in ALTERNATIVES:
+        try:
+            plans[options] = plan = planned(
+                workload.document, workload.spec, workload.index, options
+            )
+        except CANNOT_PLAN:
+            continue
+        if not plan.delivery.obstacles:
+            return Enabling(workload.command(options), WAYS[plan.delivery.way])
+    curable = {
+        options: plan.delivery
+        for options, plan in plans.items()
+        if all(each.finding.remedy for each in plan.delivery.obstacles)
+    }
+    if workload.spec or not curable:
+        return None
+    best = min(curable, key=lambda options: len(curable[options].obstacles))
+    way = Way.SIDE_BY_SIDE if curable[best].may_overlap else Way.STOP_FIRST
+    return Enabling(workload.command(best), WAYS[way], needs_remedy=True)
 
 
 def _why_alone(plan: Planned) -> list[Finding]:
@@ -146,5 +257,15 @@ def _why_alone(plan: Planned) -> list[Finding]:
     return [each.finding for each in found]
 
 
+def _words(found: Finding, plan: Planned | None = None) -> str:
+    """plan: for a cause of a stop, which may be a guess."""
+    if isinstance(found, Predicted) and found.words:
+        return found.words
+    if plan and found.id == CauseId.ONE_IDENTITY:
+        service, _, evidence = plan.facts.identity_sign.partition(" (")
+        return f"it {'may call' if evidence else 'calls'} {service}"
+    return "it declares no port" if found.message == NO_PORT else manifests.WORDS.get(found.id, "")
+
+
 def _notes(findings: Sequence[Finding]) -> tuple[Note, ...]:
-    return tuple(Note(each.field, each.message, each.remedy) for each in findings)
+    return tuple(Note(each.field, each.message, each.remedy, str(each.id)) for each in findings)

@@ -1,7 +1,7 @@
 """Pure: the output of `status`, as a tree."""
 
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from datetime import datetime
 
 from msgspec.structs import replace
@@ -19,7 +19,7 @@ from hotupgrade_kubectl.output import preflight_lines
 from hotupgrade_kubectl.output.age import age
 from hotupgrade_kubectl.output.progress import failure_lines, gap_text
 from hotupgrade_operator.for_plugin.objects import seconds_since
-from hotupgrade_operator.for_plugin.statuses import ConditionType, upgrade_records
+from hotupgrade_operator.for_plugin.statuses import ConditionType, causes, upgrade_records
 
 MOST_PODS = 30  # so that the tree fits on a screen
 MOST_EVENTS = 8
@@ -27,6 +27,7 @@ GOOD_IF_FALSE = {
     *("Reconciling", "Stalled", "Progressing", "Paused", "Fallback", "Superseded", "Degraded"),
     "Halted",
 }
+WAYS = {"StopFirst": "stop first", "Rolling": "replace the pods", "Blocked": "are blocked"}
 STYLES = {
     "Stable": "green",
     "Upgrading": "cyan",
@@ -48,6 +49,8 @@ def render(seen: Snapshot, now: datetime, most_pods: int = MOST_PODS) -> Tree:
     tree.add(_revisions(hot_upgrade))
     if (last := _last_upgrade(hot_upgrade, now)) is not None:
         tree.add(last)
+    for line in _causes(hot_upgrade):
+        tree.add(line)
     if gap := gap_text(hot_upgrade.status.gap):
         tree.add(Text(f"longest gap: {gap}"))
     if hot_upgrade.is_under_way:
@@ -116,6 +119,16 @@ def _last_upgrade(hot_upgrade: HotUpgrade, now: datetime) -> Text | None:
     if last.result:
         text += f"; {last.result} after {upgrade_records.duration_text(last)}"
     return Text(f"{text}; {last.method.lower()}" if last.method else text)
+
+
+def _causes(hot_upgrade: HotUpgrade) -> Iterator[Text]:
+    """Why the last release has replaced pods, and why the next one is not side by side."""
+    last, found = next(reversed(hot_upgrade.status.upgrades), None), hot_upgrade.status.delivery
+    if last and last.cause:
+        yield Text(f"new pods for {last.name}: {causes.described(last.cause)}")
+    if found.cause and not (last and last.cause == found.cause and not last.result):
+        way = WAYS.get(found.way, found.way)
+        yield Text(f"releases {way}: {causes.described(found.cause)}")
 
 
 def _failure_log(tree: Tree, hot_upgrade: HotUpgrade) -> None:

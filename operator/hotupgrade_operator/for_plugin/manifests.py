@@ -11,15 +11,18 @@ from hotupgrade_api.resource_status import PreflightFinding
 from hotupgrade_operator.admission.injection.eligibility import NotInjected, port_conflict
 from hotupgrade_operator.admission.injection.inject import inject
 from hotupgrade_operator.admission.injection.inputs import Injection
-from hotupgrade_operator.for_plugin.objects import pod_of
+from hotupgrade_operator.for_plugin.objects import pod_of, without_nulls
 from hotupgrade_operator.objects.default_probes import NO_PROBE, startup
 from hotupgrade_operator.objects.hot_upgrade import check_spec_size
+from hotupgrade_operator.objects.kube.limit_range import ranges_of, with_defaults
 from hotupgrade_operator.objects.kube.pod_template import Template
+from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.release.delivery import overlap_checks
 from hotupgrade_operator.release.delivery.cluster_checks import owner
 from hotupgrade_operator.release.delivery.facts import Facts, scope_of
-from hotupgrade_operator.release.delivery.table import delivery
+from hotupgrade_operator.release.delivery.table import delivery, may_roll
+from hotupgrade_operator.release.model.causes import WORDS, CauseId
 from hotupgrade_operator.release.model.delivery import (
     OVERLAPPING,
     Cause,
@@ -28,12 +31,25 @@ from hotupgrade_operator.release.model.delivery import (
     Obstacle,
     Way,
 )
-from hotupgrade_operator.release.model.identity import KUBERNETES
+from hotupgrade_operator.release.model.identity import BY_PORT, KUBERNETES
+from hotupgrade_operator.release.model.image_process import ImageFacts, unknown_stop_signal
 from hotupgrade_operator.release.model.image_source import image_source
-from hotupgrade_operator.release.model.image_view import ImageView
+from hotupgrade_operator.release.model.image_view import NO_IMAGES, ImageView
 from hotupgrade_operator.release.status.preflight import template_findings
 from hotupgrade_operator.release.validation import workload as workload_rules
 from hotupgrade_operator.release.wanted.drift import missing_launcher
+
+
+@dataclass(frozen=True)
+class Expected:
+    """What the workload does not say itself. identity_sign and alone are as in Facts."""
+
+    identity_sign: str = ""
+    alone: str = ""
+    limit_ranges: tuple[Object, ...] = ()  # of its namespace
+
+
+NOTHING = Expected()
 
 
 @dataclass(frozen=True)
@@ -43,6 +59,7 @@ class Planned:
     facts: Facts
     delivery: Delivery
     record: InjectionRecord
+    expected: Expected = NOTHING
 
     @property
     def unprobed(self) -> list[str]:
@@ -51,13 +68,22 @@ class Planned:
         return [self.record.health] if lacks_probe else []
 
 
-def plan_release(spec: HotUpgradeSpec, workload: Workload, *, whole_images: bool) -> Planned:
+def plan_release(
+    spec: HotUpgradeSpec, workload: Workload, *, whole_images: bool, expected: Expected = NOTHING
+) -> Planned:
     """whole_images: the chart has images.whole. Raises NotInjected and ValueError."""
-    facts = Facts.of_manifest(spec, workload, can_change_images=whole_images, no_twin="")
-    found = delivery(facts)
-    record = _injection_record(workload.spec.template, spec, not found.may_overlap)
-    facts = replace(facts, no_twin=record.no_twin)
-    return Planned(facts, delivery(facts) if record.no_twin else found, record)
+    facts = replace(
+        Facts.of_manifest(spec, workload, can_change_images=whole_images, no_twin=""),
+        identity_sign=expected.identity_sign,
+        unknown_stop_signal=unknown_stop_signal(ImageFacts(NO_IMAGES, spec, workload, ())),
+    )
+    found = delivery(facts)  # the webhook knows a sign, but not that the app listens nowhere
+    template, ranges = workload.spec.template, expected.limit_ranges
+    record = _injection_record(template, spec, not found.may_overlap, ranges)
+    if record.no_twin or expected.alone:
+        facts = replace(facts, no_twin=record.no_twin, alone=expected.alone)
+        found = delivery(facts)
+    return Planned(facts, found, record, expected)
 
 
 def injection_for(template: Template, spec: HotUpgradeSpec) -> Injection:
@@ -74,10 +100,14 @@ def injection_for(template: Template, spec: HotUpgradeSpec) -> Injection:
 
 
 def _injection_record(
-    template: Template, spec: HotUpgradeSpec, stop_first: bool
+    template: Template, spec: HotUpgradeSpec, stop_first: bool, limit_ranges: tuple[Object, ...]
 ) -> InjectionRecord:
     """What the webhook would record on a pod. Raises NotInjected and ValueError."""
-    pod = inject(pod_of(template), replace(injection_for(template, spec), stop_first=stop_first))
+    pod, ranges = pod_of(template), ranges_of(without_nulls([*limit_ranges]))
+    if ranges:
+        pod["spec"] = with_defaults(pod["spec"], ranges)
+    what = replace(injection_for(template, spec), stop_first=stop_first, limit_ranges=ranges)
+    pod = inject(pod, what)
     return decode(pod["metadata"]["annotations"][ANNOTATION_INJECTED], InjectionRecord)
 
 

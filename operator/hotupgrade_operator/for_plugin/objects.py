@@ -5,7 +5,7 @@ from typing import Any
 import msgspec
 
 from hotupgrade_api.json_input import decode
-from hotupgrade_operator.objects.kube import labels, pod_template
+from hotupgrade_operator.objects.kube import label_selections, labels, pod_template
 from hotupgrade_operator.objects.kube import resource as resources
 from hotupgrade_operator.objects.kube.node import NODES, NodeObject, kernels_for
 from hotupgrade_operator.objects.kube.ownership import TEMPLATE_HASH, Owner, is_member
@@ -16,6 +16,7 @@ from hotupgrade_operator.objects.kube.service_mesh import PROXIES
 from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
 from hotupgrade_operator.objects.records.hold import HOLD_FIELDS, HoldState
 from hotupgrade_operator.objects.records.injection_record import read_record
+from hotupgrade_operator.objects.template_image import HARMLESS_LABELS
 from hotupgrade_operator.objects.workload import Claim, Workload
 from hotupgrade_operator.objects.workload_reader import read_workload
 from hotupgrade_operator.release.model.image_source import TAG, follows_workload, tag_of

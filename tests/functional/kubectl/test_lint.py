@@ -12,6 +12,7 @@ from hotupgrade_demo.kinds import kind_of
 from tests.bad_input.manifest_texts import WHOLE
 from tests.functional.kubectl.plugin import PLUGIN, SPEC, Object, Plugin, linted
 from tests.functional.operator.operator_parts import until
+from tests.unit.kubectl.linted import deployment
 from tests.worlds import gateway_world
 
 
@@ -134,4 +135,15 @@ async def test_folder_stands_for_its_manifests(tmp_path: Path) -> None:
     (tmp_path / "hotupgrade.yaml").write_text(hot_upgrade)
     (tmp_path / "README.md").write_text("{{")
     answer = await linted(str(tmp_path))
-    assert answer.output.endswith("HotUpgrades checked: 1; errors: 0; warnings: 0\n")
+    assert answer.output.endswith("HotUpgrades checked: 1; errors: 0; warnings: 1\n")
+
+
+async def test_shared_advice_comes_once_and_each_warning_counts(tmp_path: Path) -> None:
+    app = {"name": "server", "image": "a:1", "ports": [{"containerPort": 80}]}
+    (tmp_path / "base").mkdir()
+    for name in ("a", "b", "c"):
+        workload = deployment({}, app) | {"metadata": {"name": name}}
+        (tmp_path / "base" / f"{name}.json").write_text(json.dumps(workload))
+    output = (await linted("-R", "-f", str(tmp_path))).output
+    assert [output.count(each) for each in ("For all:", "EINTR", "Warn: ")] == [1, 1, 3]
+    assert output.endswith("errors: 0; warnings: 3\n")

@@ -9,12 +9,13 @@ import yaml
 
 from hotupgrade_demo.kinds import kind_of
 
+PORT = {"ports": [{"containerPort": 8080}]}
 POST_START = {"lifecycle": {"postStart": {"exec": {"command": ["register"]}}}}
 
 
 def deployment(name, claim="", **app):
     labels = {"app": name}
-    container = {"name": name, "image": f"{name}:1", "command": ["/server"], **app}
+    container = {"name": name, "image": f"{name}:1", "command": ["/server"], **PORT, **app}
     pod = {"containers": [container]}
     if claim:
         container["volumeMounts"] = [{"name": "data", "mountPath": "/data"}]
@@ -28,6 +29,7 @@ def deployment(name, claim="", **app):
 @pytest.fixture
 async def shop(plugin):
     workloads = deployment("web"), deployment("db", "data"), deployment("legacy", **POST_START)
+    workloads[0]["spec"]["template"]["metadata"]["labels"]["hotupgrade.io/name"] = "web"
     for each in workloads:
         await plugin.server.put(kind_of("deployments"), "shop", each)
     await plugin.server.put(kind_of("deployments"), "other", deployment("api"))
@@ -60,13 +62,33 @@ async def test_each_workload_gets_its_way_and_nothing_is_written(shop, front):
     assert {each.method for each in front.requests} == {"GET"}
 
 
-async def test_text_names_the_obstacle_and_what_was_not_checked(shop):
-    output = (await shop.run("scan")).output
-    assert ["shop", "deployment/legacy", "no", "rolling", "-"] in map(
-        str.split, output.splitlines()
-    )
-    for part in ("deployment/legacy in shop:", "Obstacle: ", "Remedy: ", "Not checked:"):
-        assert part in output
+async def test_text_has_the_cause_and_the_command_and_details_on_request(shop):
+    short, verbose = [(await shop.run("scan", *more)).output for more in ((), ("--verbose",))]
+    for output in (short, verbose):
+        lines = [" ".join(each.split()) for each in output.splitlines()]
+        assert (
+            "shop deployment/legacy no rolling - post-start-hook: it has a postStart hook" in lines
+        )
+        enable = "kubectl hotupgrade enable deployment/legacy --namespace shop --overlap Never"
+        assert f"{enable} --kubeconfig {shop.kubeconfig}" in lines
+        assert "Not checked:" in lines
+    for part in ("deployment/legacy in shop:", "Obstacle (post-start-hook): ", "Remedy: "):
+        assert (part in short, part in verbose) == (False, True)
+
+
+@pytest.mark.parametrize(
+    ("plural", "where"), [("rolebindings", "shop"), ("clusterrolebindings", "")]
+)
+async def test_controller_is_known_by_its_binding(shop, plural, where):
+    controller = deployment("controller")
+    controller["spec"]["template"]["spec"]["serviceAccountName"] = "controller"
+    await shop.server.put(kind_of("deployments"), "shop", controller)
+    subject = {"kind": "ServiceAccount", "name": "controller", "namespace": "shop"}
+    binding = {"roleRef": {"kind": "ClusterRole", "name": "view"}, "subjects": [subject]}
+    await shop.server.put(kind_of(plural), where, {"metadata": {"name": "reads"}, **binding})
+    found = (await scanned(shop))[0]["controller"]
+    assert (found["way"], found["cause"]) == ("rolling", "max-unavailable")
+    assert found["why"] == "no pod may stop, and it may call the Kubernetes API"
 
 
 async def test_it_needs_no_crd_and_says_what_it_may_not_read(shop, front):
@@ -82,20 +104,42 @@ async def test_it_needs_no_crd_and_says_what_it_may_not_read(shop, front):
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 async def test_file_needs_no_cluster(plugin, front, tmp_path, encoding):
-    broken = {**deployment("broken"), "spec": {"template": 7}}
-    text = yaml.safe_dump_all([deployment("web"), deployment("legacy", **POST_START), broken])
+    text = yaml.safe_dump_all([deployment("web"), deployment("legacy", **POST_START)])
     (tmp_path / "all.yaml").write_text(text, encoding, newline="\r\n")
     found, _ = await scanned(plugin, str(tmp_path / "all.yaml"))
-    assert [each["way"] for each in found.values()] == ["rolling", "rolling", "side by side"]
-    assert found["broken"]["obstacles"]
+    assert [each["way"] for each in found.values()] == ["rolling", "side by side"]
     assert front.requests == []
 
 
-async def test_file_that_is_no_yaml_is_refused_with_its_line(plugin, tmp_path):
+async def test_unreadable_files_are_named_and_do_not_end_the_scan(plugin, tmp_path):
     (tmp_path / "all.yaml").write_text("kind: Deployment\nspec:\n\treplicas: 1\n")
-    answer = await plugin.run("scan", str(tmp_path / "all.yaml"))
-    assert answer.code == 2
+    (tmp_path / "web.yaml").write_text(yaml.safe_dump(deployment("web")))
+    answer = await plugin.run("scan", "-f", str(tmp_path / "gone.yaml"), str(tmp_path))
+    assert (answer.code, "deployment/web" in answer.output) == (2, True)
     assert "all.yaml:3: cannot read YAML" in answer.error
+    assert "gone.yaml: No such file" in answer.error
+
+
+async def test_value_of_the_wrong_type_has_its_line_and_fails(plugin, tmp_path):
+    text = yaml.safe_dump(deployment("web")).replace("replicas: 1", 'replicas: "1"')
+    (tmp_path / "web.yaml").write_text(text)
+    answer = await plugin.run("scan", str(tmp_path / "web.yaml"))
+    assert answer.code == 1
+    assert "web.yaml:6: spec.replicas: '1' is text; must be a whole number" in answer.error
+
+
+async def test_subfolders_are_read_on_request_and_equal_names_show_their_file(plugin, tmp_path):
+    for name in ("a/web.yaml", "a/b/web.YML", ".git/web.yaml"):
+        (tmp_path / name).parent.mkdir()
+        (tmp_path / name).write_text(yaml.safe_dump(deployment("web")))
+    (tmp_path / "a/list.json").write_text("[]")
+    (tmp_path / "a/loop").symlink_to(tmp_path)
+    assert "unless you add -R: a" in (await plugin.run("scan", str(tmp_path))).output
+    answer = await plugin.run("scan", "-R", "-f", str(tmp_path))
+    files = [
+        word for word in answer.output.split() if word.startswith(str(tmp_path)) and ":" in word
+    ]
+    assert (answer.code, files) == (0, [f"{tmp_path}/a/b/web.YML:1", f"{tmp_path}/a/web.yaml:1"])
 
 
 def test_plugin_runs_without_the_operators_libraries():
@@ -136,8 +180,8 @@ async def test_several_containers_are_no_reason_to_roll(plugin, tmp_path, name, 
     workload = deployment(name)
     template = workload["spec"]["template"]
     template["metadata"]["labels"] |= labels
-    sentinel = {"name": "sentinel", "image": "a:1", **POST_START}
-    template["spec"]["containers"] = [sentinel, {"name": "redis", "image": "a:1"}]
+    sentinel = {"name": "sentinel", "image": "b:1", **PORT, **POST_START}
+    template["spec"]["containers"] = [sentinel, {"name": "redis", "image": "a:1", **PORT}]
     found, _ = await of_manifests(plugin, tmp_path, workload)
     assert (found[name]["way"], "--container" in str(found)) == (way, way == "unknown")
 

@@ -1,5 +1,6 @@
 """Manifests that `kubectl hotupgrade lint` looks at, and what it finds in them."""
 
+import json
 from typing import Any
 
 import yaml
@@ -7,6 +8,7 @@ import yaml
 from hotupgrade_kubectl.lint.document import documents
 from hotupgrade_kubectl.lint.finding import Finding
 from hotupgrade_kubectl.lint.linter import lint
+from hotupgrade_kubectl.lint.scan import Scanned, scan
 from tests.bad_input import wrong_input
 from tests.unit.kubectl.seen import ARTIFACT
 
@@ -52,3 +54,10 @@ def of_text(text: str) -> list[Finding]:
 def changed(path: str, value: Any) -> Object:
     """A right HotUpgrade, with one field set."""
     return wrong_input.changed(hot_upgrade(), {path: value})
+
+
+def scanned(*objects: Object) -> Scanned:
+    """The row of the only workload."""
+    found, _ = documents("web.yaml", "\n".join(map(json.dumps, objects)))
+    (row,) = scan(found).workloads
+    return row

@@ -105,7 +105,7 @@ def test_timers_are_named_where_they_hold(replicas, shortens, words):
     whole = database(app=SLOW, replicas=replicas)
     spec = plain(whole, handoff={"shortenGap": shortens})
     hot_upgrade = enabling.new_hot_upgrade("web", "", spec, {})
-    found = [Document.without_text(each) for each in (whole, hot_upgrade)]
+    found = [Document.without_text(each) for each in (enabling.labelled(whole, "web"), hot_upgrade)]
     for text in (told(spec, whole), " ".join(for_workloads(found)["statefulset/web"])):
         assert words in text
         assert ("17 s" in text) == bool(words)

@@ -107,13 +107,17 @@ def test_workload_of_another_namespace_is_not_meant() -> None:
 
 
 @pytest.mark.parametrize(
-    "spec",
-    [{}, {"template": None}, {"template": []}, 1],
+    ("spec", "path", "words"),
+    [
+        ({}, "spec.template", "cannot read the pod template"),
+        ({"template": None}, "spec.template", "cannot read the pod template"),
+        ({"template": []}, "spec.template", "is a list"),
+        (1, "spec", "is a whole number"),
+    ],
 )
-def test_workload_that_is_none_is_said_to_be_one(spec: Any) -> None:
+def test_workload_that_is_none_is_said_to_be_one(spec: Any, path: str, words: str) -> None:
     (found,) = findings({**deployment(), "spec": spec}, hot_upgrade())
-    assert found.path == "spec.template"
-    assert "cannot read the pod template" in found.message
+    assert (found.path, words in found.message) == (path, True)
 
 
 def test_fields_without_a_value_are_not_there() -> None:

@@ -23,6 +23,7 @@ from hotupgrade_operator.release.delivery.facts import Facts
 from hotupgrade_operator.release.delivery.pod_checks import no_init_run, no_restart
 from hotupgrade_operator.release.delivery.table import delivery
 from hotupgrade_operator.release.model.observation import PodObservation
+from tests.unit.kubectl.linted import scanned
 from tests.worlds.admitted_pods import what
 from tests.worlds.chart_shapes import ALL, CHARTS
 from tests.worlds.examples import facts_of, pod
@@ -117,6 +118,20 @@ def test_so_many_go_hot(whole, hot, charts):
     for chart, (count, why) in charts.items():
         assert [why in text for (name, _), text in found.items() if name == chart] == [True] * count
     assert 72 - len(found) == hot
+
+
+@pytest.mark.parametrize("chart", CHARTS)
+def test_scan_says_rolling_exactly_if_a_new_image_alone_rolls(chart):
+    claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim"}
+    claim |= {
+        "metadata": {"name": "data", "namespace": "shop"},
+        "spec": {"accessModes": ["ReadWriteOnce"]},
+    }
+    for shape in (replace(each, change=lambda _: {}) for each in CHARTS[chart]):
+        workload = shape.workload(0)
+        notes = {"kubectl.kubernetes.io/default-container": "server"}
+        workload["spec"]["template"]["metadata"]["annotations"] = notes
+        assert (scanned(workload, claim).way == "rolling") == bool(why_it_rolls(shape, 1, True))
 
 
 @pytest.mark.parametrize(

@@ -179,3 +179,13 @@ def test_watched_tree_leaves_out_pods_that_the_terminal_has_no_room_for() -> Non
     written = ["".join(segment.text for segment in line).rstrip() for line in lines]
     assert len(written) <= console.height
     assert "and 31 more" in written[-1]
+
+
+def test_causes_of_the_last_and_the_next_release_have_their_ids() -> None:
+    record = {"number": 1, "version": "1.8.2", "result": "Stable", "cause": "image-differs"}
+    status = {"upgrades": [record], "delivery": {"way": "StopFirst", "cause": "device"}}
+    lines = [
+        str(each.label) for each in status_tree.render(Snapshot(hot_upgrade(status)), NOW).children
+    ]
+    assert "new pods for 1.8.2: image-differs: more than the app's files differ" in lines
+    assert "releases stop first: device: it has a device" in lines

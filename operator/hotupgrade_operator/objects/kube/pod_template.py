@@ -137,6 +137,7 @@ class Container(_Fields, frozen=True):
     resources: _Resources = _Resources()
     restart_policy: str = ""
     restart_policy_rules: tuple[_RestartRule, ...] = ()
+    image_pull_policy: str = ""
 
     @property
     def path(self) -> str:
@@ -199,6 +200,10 @@ class PodSpec(_Fields, frozen=True):
     host_network: bool = False
     host_pid: bool = msgspec.field(default=False, name="hostPID")
     share_process_namespace: bool = False
+    runtime_class_name: str = ""
+    service_account_name: str = ""
+    service_account: str = ""  # the former name of that field
+    automount_service_account_token: bool | None = None
 
     @property
     def may_share_node(self) -> bool:

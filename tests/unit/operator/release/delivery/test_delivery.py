@@ -1,4 +1,4 @@
-"""One table of workloads: the plan, the status, lint and enable agree on each."""
+"""One table of workloads: the plan, the status, scan, lint and enable agree on each."""
 
 import json
 from dataclasses import dataclass, field, replace
@@ -23,7 +23,7 @@ from hotupgrade_operator.release.delivery.facts import Facts
 from hotupgrade_operator.release.delivery.table import delivery
 from hotupgrade_operator.release.model.actions import Promote, SetWeight, StartUpgrade
 from hotupgrade_operator.release.model.delivery import Way
-from tests.unit.kubectl.linted import of_text
+from tests.unit.kubectl.linted import of_text, scanned
 from tests.worlds.examples import facts_of, template_of
 from tests.worlds.image_world import image_world
 from tests.worlds.world import BAD, GOOD, spec, world
@@ -52,6 +52,14 @@ class Case:
 
     def written_spec(self):
         return {**enabling.new_spec(self.kind, "web"), "handoff": self.handoff, "strategy": {}}
+
+    def objects(self):
+        return [
+            self.manifest(),
+            kubernetes_object("hotupgrade.io/v1alpha1", "HotUpgrade", self.written_spec()),
+            kubernetes_object("v1", "PersistentVolumeClaim", {"accessModes": [self.mode]}),
+            kubernetes_object("v1", "Service", {"selector": {LABEL_NAME: "web"}}),
+        ]
 
     def facts(self):
         workload = read_workload(json.dumps(self.manifest()).encode(), self.kind)
@@ -216,15 +224,16 @@ def test_release_rolls_exactly_if_the_status_names_an_obstacle(case, named):
     )
     assert (case.obstacle or case.stops) in stated.message
     assert case.obstacle in w.seen.status.upgrades[-1].message
+    if not named:
+        row = scanned(*case.objects())
+        assert row.way.title().replace(" ", "") == stated.way
+        assert stated.cause == row.cause
+        assert w.seen.status.upgrades[-1].cause == row.cause * bool(case.obstacle)
 
 
 @each_case
 def test_lint_and_enable_say_the_same(case):
-    objects = [
-        case.manifest(),
-        kubernetes_object("hotupgrade.io/v1alpha1", "HotUpgrade", case.written_spec()),
-        kubernetes_object("v1", "PersistentVolumeClaim", {"accessModes": [case.mode]}),
-    ]
+    objects = case.objects()
     linted = [each.message for each in of_text(yaml.safe_dump_all(json.loads(json.dumps(objects))))]
     told = case.told()
     for lines, words in ((linted, "no release goes hot"), (told, "Warn: every image gets a")):

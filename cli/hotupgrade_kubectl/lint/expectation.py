@@ -1,0 +1,158 @@
+"""Pure: what manifests suggest about the running app: where it connects, and whether it listens.
+
+The operator sees both in the running process, and then lets the old process stop first. Without
+this, `scan` would promise a controller or a worker two processes side by side.
+"""
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from functools import lru_cache
+
+import msgspec
+
+from hotupgrade_api.resource import HotUpgradeSpec
+from hotupgrade_kubectl.lint.document import Document, Index
+from hotupgrade_operator.for_plugin.manifests import BY_PORT, KUBERNETES
+from hotupgrade_operator.for_plugin.objects import Container, Template, label_selections
+
+RBAC = "rbac.authorization.k8s.io"
+ACCOUNT_USER = "system:serviceaccount:"  # then NAMESPACE:NAME
+DEFAULT_ACCOUNT = "default"
+TOKEN_PATH = "/var/run/secrets/kubernetes.io/serviceaccount"  # noqa: S105  (no secret)
+POLICY_ROLES = "system:openshift:scc:"  # they admit a pod, and allow no request
+# A proxy beside the app needs only these, to check its callers.
+REVIEWS, REVIEW_ROLE = {"tokenreviews", "subjectaccessreviews"}, "system:auth-delegator"
+ONCE = {"get", "create"}  # enough for an init container that makes a Secret
+ELECTS = re.compile(r"--?(enable-)?leader-elect(ion)?(=true)?")
+ADDRESS = re.compile(r"([A-Za-z][\w.-]*):(\d{4,5})\b")  # a name: 0.0.0.0:2379 is where it listens
+NO_PORT = (
+    "the pod declares no port, and no Service selects it; if the app listens nowhere, a second "
+    "process would take its work at once"
+)
+
+
+class _Subject(msgspec.Struct, frozen=True):
+    kind: str = ""
+    name: str = ""
+    namespace: str = ""
+
+
+class _Binding(msgspec.Struct, frozen=True, rename="camel"):
+    role_ref: _Subject
+    subjects: tuple[_Subject, ...] = ()
+
+
+class _Rule(msgspec.Struct, frozen=True):
+    verbs: tuple[str, ...] = ()
+    resources: tuple[str, ...] = ()
+
+
+class _Role(msgspec.Struct, frozen=True, rename="camel"):
+    rules: tuple[_Rule, ...] = ()
+    aggregation_rule: dict[str, object] | None = None
+
+
+def identity_sign(template: Template, app: Container, namespace: str, index: Index) -> str:
+    """As the operator's sign, with the evidence in parentheses. Empty if there is none."""
+    if flag := next(filter(ELECTS.fullmatch, (*app.command, *app.args)), ""):
+        return f"{KUBERNETES} (it has the flag {flag})"
+    binding = api_binding(template, app, namespace, index)
+    if binding and account_of(template) != DEFAULT_ACCOUNT:  # which many unrelated pods share
+        return f"{KUBERNETES} ({binding} lets it)"
+    own = {port.container_port for each in template.spec.containers for port in each.ports}
+    texts = {f"its variable {each.name}": each.value for each in app.env}
+    for place, text in (texts | {"its command": " ".join((*app.command, *app.args))}).items():
+        for _, digits in ADDRESS.findall(text):
+            if (port := int(digits)) in BY_PORT and port not in own:
+                return f"{BY_PORT[port]} ({place} has port {port})"
+    return ""
+
+
+def account_of(template: Template) -> str:
+    return template.spec.service_account_name or template.spec.service_account or DEFAULT_ACCOUNT
+
+
+def api_binding(template: Template, app: Container, namespace: str, index: Index) -> str:
+    """Names a binding that lets the app use the Kubernetes API. A manifest without a namespace may
+    be in any. A group such as system:authenticated says nothing about one app."""
+    if not _has_token(template, app, namespace, index):
+        return ""
+    for where, document, role in _bindings(index).get(account_of(template), ()):
+        is_own = where in ("", namespace) or not namespace
+        if is_own and _is_for_app(role, document.namespace, index, template):
+            return f"the {document.kind} {document.name}"
+    return ""
+
+
+def listens_nowhere(template: Template, spec: HotUpgradeSpec, namespace: str, index: Index) -> bool:
+    """A port of a sidecar counts, because that may be a proxy in front of the app."""
+    containers, handoff = template.spec.containers, spec.handoff
+    probes = (p for c in containers for p in (c.readiness_probe, c.liveness_probe, c.startup_probe))
+    signs = (
+        any(each.ports or any(v.name == "PORT" for v in each.env) for each in containers),
+        any(each.http_get or each.tcp_socket or each.grpc for each in probes),
+        spec.health.kind not in ("", "exec"),
+        handoff.activation is not None or handoff.signal is not None,
+        "prometheus.io/port" in template.metadata.annotations,
+    )
+    labels = template.metadata.labels
+    return not (any(signs) or any(s.selector.matches(labels) for s in services(namespace, index)))
+
+
+def services(namespace: str, index: Index) -> Iterator[label_selections.Selection]:
+    for each in index.near("", "Service", namespace):
+        if service := each.read(label_selections.Service):
+            yield from service.selections()
+
+
+def _has_token(template: Template, app: Container, namespace: str, index: Index) -> bool:
+    """The pod's setting wins over that of its account."""
+    is_mounted = template.spec.automount_service_account_token
+    if is_mounted is None:
+        account = index.find("", "ServiceAccount", namespace, account_of(template))
+        is_mounted = not account or account.value.get("automountServiceAccountToken") is not False
+    return is_mounted or any(
+        each.mount_path.rstrip("/") == TOKEN_PATH for each in app.volume_mounts
+    )
+
+
+@lru_cache(maxsize=1)  # a cluster has thousands of workloads and bindings
+def _bindings(index: Index) -> Mapping[str, Sequence[tuple[str, Document, _Subject]]]:
+    """By the name of an account: its namespace, the binding, and its role."""
+    found: dict[str, list[tuple[str, Document, _Subject]]] = {}
+    for kind in ("ClusterRoleBinding", "RoleBinding"):
+        for each in index.near(RBAC, kind, ""):
+            binding = each.read(_Binding)
+            for namespace, name in _accounts(binding, each.namespace) if binding else ():
+                assert binding is not None
+                found.setdefault(name, []).append((namespace, each, binding.role_ref))
+    return found
+
+
+def _accounts(binding: _Binding, namespace: str) -> Iterator[tuple[str, str]]:
+    for each in binding.subjects:
+        if each.kind == "ServiceAccount":
+            yield each.namespace or namespace, each.name
+        elif each.kind == "User" and each.name.startswith(ACCOUNT_USER):
+            with suppress(ValueError):
+                where, name = each.name.removeprefix(ACCOUNT_USER).split(":")
+                yield where, name
+
+
+def _is_for_app(ref: _Subject, namespace: str, index: Index, template: Template) -> bool:
+    """Charts often bind a role without rules, or one for another container. A role that is not
+    known is taken to be the app's."""
+    has_sidecar, has_init = len(template.spec.containers) > 1, bool(template.spec.init_containers)
+    if ref.name.startswith(POLICY_ROLES) or (has_sidecar and ref.name == REVIEW_ROLE):
+        return False
+    document = index.find(RBAC, ref.kind, namespace if ref.kind == "Role" else "", ref.name)
+    role = document.read(_Role) if document else None
+    if role is None or role.aggregation_rule is not None:
+        return True
+
+    def is_for_other(rule: _Rule) -> bool:
+        is_for_proxy = has_sidecar and bool(rule.resources) and REVIEWS.issuperset(rule.resources)
+        return rule.verbs == ("use",) or is_for_proxy or (has_init and ONCE.issuperset(rule.verbs))
+
+    return not all(map(is_for_other, role.rules))
