@@ -47,7 +47,7 @@ async def run(arguments: argparse.Namespace, stdout: TextIO, stderr: TextIO) -> 
         if arguments.verb == "lint":
             return await _lint(options, arguments, console)
         if arguments.verb == "scan":
-            return await _scan(options, arguments, console, console_for(stderr))
+            return await _scan(options, arguments, console, errors)
         api, namespace = await connect(options)
         async with api:
             cluster = Cluster(api, namespace)
