@@ -29,6 +29,7 @@ from hotupgrade_operator.release.status import completion, failure
 from hotupgrade_operator.release.status.pod_problems import first_of
 from hotupgrade_operator.release.status.preflight import most_serious
 from hotupgrade_operator.release.status.upgrade_facts import recorded_edit, with_edit
+from hotupgrade_operator.release.status.waits import with_cause
 from hotupgrade_operator.release.ways import missed_injection, wrong_image
 from hotupgrade_operator.release.ways.rolling import BY_CONTROLLER, Replacement
 
@@ -42,7 +43,8 @@ def ready_condition(
     found = wanted.resolution
     if not isinstance(found, Resolved):
         if not _waits_for_first_pod(wanted):
-            return false(found.reason, found.message)
+            text = with_cause(wanted, found.message) if wanted.is_pulling else found.message
+            return false(found.reason, text)
         missing = _creation_failed(wanted.seen, progress) or _no_pods(wanted)
         return false(missing.reason, f"{missing.message}; {found.message}")
     arrived = complete or (0 < plan.count(Standing.DONE) == plan.present and not plan.overdue)
@@ -73,7 +75,8 @@ def ready_condition(
         return false(Reason.PREFLIGHT, f"{progress}; {most_serious(findings)[2]}")
     if plan.overdue:
         deadline = wanted.spec.progress_deadline_seconds
-        return false(Reason.PROGRESS_DEADLINE_EXCEEDED, f"no progress for {deadline} s; {progress}")
+        text = with_cause(wanted, f"no progress for {deadline} s; {progress}")
+        return false(Reason.PROGRESS_DEADLINE_EXCEEDED, text)
     return _in_progress(wanted, after, plan, progress)
 
 
@@ -137,7 +140,9 @@ def _waits_for_image(wanted: Wanted, progress: str) -> ConditionContent | None:
         text = "pods with the ENTRYPOINT and CMD of its former image must be replaced"
         return false(Reason.ROLLING_OUT, f"the tag of {wanted.app.image} has moved: {text}")
     text = f"{progress}; a pod reports the command and the stop signal of the image"
-    return false(Reason.RESOLVING_IMAGE, text) if wanted.images.is_busy else None
+    return (
+        false(Reason.RESOLVING_IMAGE, with_cause(wanted, text)) if wanted.images.is_busy else None
+    )
 
 
 def _waits_for_workload(
@@ -287,7 +292,7 @@ def _in_progress(
         return _no_pods(wanted)
     # The last pod of a rolling update may wait for its agent. That is no hot upgrade.
     rolls = None if wanted.release.holds_rollout else _waits_for_workload(wanted, after, progress)
-    return rolls or false(Reason.UPGRADING, progress)
+    return rolls or false(Reason.UPGRADING, with_cause(wanted, progress))
 
 
 def _no_pods(wanted: Wanted) -> ConditionContent:

@@ -12,6 +12,8 @@ from hotupgrade_operator.objects.records.inspection import InspectionPod, Questi
 from hotupgrade_operator.release.model.image_view import ImageView
 from hotupgrade_operator.release.status.waits import with_cause
 from hotupgrade_operator.release.wanted.inspections import results_of, with_next_pods
+from tests.worlds.followed_image import FOLLOWS
+from tests.worlds.image_world import image_world
 from tests.worlds.world import NOW, world
 
 ASKED = Question("app:2", "", "app:2", of_command=True)
@@ -88,3 +90,12 @@ def test_status_names_the_pod_that_waits_for_a_node():
         f"waits; pod {pod.metadata.name}, which inspects app:2, waits for a node: Too many pods"
     )
     assert with_cause(WANTED, "waits") == "waits"
+
+
+def test_ready_says_why_a_release_waits_for_its_image():
+    w = image_world(FOLLOWS)
+    w.settle()
+    w.set_image("app:2")
+    w.seen = replace(w.seen, inspection_pods=(observed(manifest(), FULL),))
+    w.reconcile()
+    assert w.message("Ready").endswith("waits for a node: Too many pods")
