@@ -135,7 +135,9 @@ END
 
 step_delete() {
   kind delete cluster --name "$name"
-  docker rm --force --volumes "$name-registry" >/dev/null
+  if docker container inspect "$name-registry" >/dev/null 2>&1; then
+    docker rm --force --volumes "$name-registry" >/dev/null
+  fi
 }
 
 [ $# != 0 ] || fail "no step is given: run \`make quickstart\`"

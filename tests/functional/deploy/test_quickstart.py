@@ -50,3 +50,10 @@ def test_failed_step_is_named(tmp_path):
     done = quickstart(tmp_path, "cluster", docker="false", kind="false")
     assert done.returncode == 1
     assert "the step cluster has failed" in done.stderr
+
+
+@pytest.mark.parametrize("exists", [True, False])
+def test_registry_is_deleted_only_if_it_exists(tmp_path, exists):
+    docker = f"if [ $1 = rm ]; then echo removed >&2; else {str(exists).lower()}; fi"
+    done = quickstart(tmp_path, "delete", docker=docker)
+    assert (done.returncode, done.stderr) == (0, "removed\n" * exists)
