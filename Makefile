@@ -110,7 +110,7 @@ HAND_OVER := tests/functional/agent/upgrade/test_upgrades.py::test_upgrade_is_co
 test-quick: packages-quick $(VENV)/stamp  ## runs unit, contract and simulated tests, and one real upgrade; needs no root
 	$(PYTEST) --quick --numprocesses auto --maxprocesses $(strip $(WORKERS)) $(HAND_OVER) tests/unit tests/contract tests/simulated
 
-packages-quick packages-test packages-e2e packages-kernels packages-windows:  ## installs the programs that these tests need: .ci/packages.txt
+packages-quick packages-test packages-e2e packages-kind packages-kernels packages-windows:  ## installs the programs that these tests need: .ci/packages.txt
 	@PYTHON=$(PYTHON) .ci/install-packages $(@:packages-%=%)
 
 WORKERS := 6  # more than CPUs, because tests of real processes mostly wait
@@ -134,14 +134,19 @@ test-go:  ## runs the Go part of `make test`
 cluster-build: packages-e2e $(VENV)/stamp  ## builds the Kubernetes of the e2e tests, its images, and Helm
 	$(BIN)/python -m tests.cluster build
 
+cluster-istio: cluster-build  ## also builds Istio, for the e2e tests with routes or sidecars
+	$(BIN)/python -m tests.cluster.istio
+
 CLUSTERS := 3  # at the same time; each runs one test file after the other
 OPERATOR_ARCHIVE := $(CURDIR)/build/operator.tar
 IN_CLUSTER := $(BIN)/python -m tests.cluster run -- $(BIN)/python
 FETCH_PROGRAMS := $(BIN)/python -m tests.programs redis nginx
 # The arguments are a marker and more options for pytest. A fetch fails if apt's lists are missing or out of date.
+# ARGS may select tests that need no Istio.
 define run-e2e
 mkdir -p build && $(BIN)/python -m tools.dockerfiles $(OPERATOR_ARCHIVE)
 $(FETCH_PROGRAMS) || { apt-get update -qq && $(FETCH_PROGRAMS); }
+$(BIN)/python -m $(if $(ARGS),pytest tests/e2e -m '$(1)' $(2) $(ARGS) --collect-only -q -p tests.e2e.build_istio,tests.cluster.istio)
 CI=1 HOTUPGRADE_CLUSTER_EARLY=1 HOTUPGRADE_OPERATOR_ARCHIVE=$(OPERATOR_ARCHIVE) \
   $(BIN)/pytest tests/e2e -m '$(1)' $(2) --dist loadfile --no-loadscope-reorder \
   --tx '$(strip $(CLUSTERS))*popen//python=$(IN_CLUSTER)' \
@@ -151,12 +156,15 @@ endef
 e2e: cluster-build  ## runs the tests on a real Kubernetes, which it builds once; needs root on Linux
 	$(call run-e2e,not long)
 
+e2e-in-kind: packages-e2e $(VENV)/stamp  ## runs the e2e tests that need nothing special in a kind cluster, and compiles no Kubernetes; needs root. KIND=name
+	CI=1 $(BIN)/python -m tests.kind.e2e $(or $(KIND),$(error KIND is empty: make $@ KIND=name)) tests/e2e --tb=short --no-summary $(ARGS)
+
 cluster: cluster-build  ## opens a shell in the cluster of the e2e tests, with KUBECONFIG
 	$(BIN)/python -m tests.cluster shell
 
 ##@ Long tests, which CI does not run
 
-LONG := test-publish test-variations e2e-long e2e-mesh e2e-gitops e2e-flux e2e-kyverno e2e-nodes e2e-quickstart e2e-oldest e2e-ipv6 e2e-cgroup2 stories race soak fuzz test-model test-kernels test-releases test-jaeger conformance images-conformance programs-conformance
+LONG := test-publish test-variations e2e-long e2e-mesh e2e-gitops e2e-flux e2e-kyverno e2e-nodes e2e-quickstart e2e-kind e2e-oldest e2e-ipv6 e2e-cgroup2 stories race soak fuzz test-model test-kernels test-releases test-jaeger conformance images-conformance programs-conformance
 test-long: FUZZTIME := 20s
 test-long:  ## runs all long tests, also after a failure, for hours; needs root. LONG="race soak"
 	@code=0; results=; for target in $(LONG); do began=$$(date +%s); \
@@ -173,7 +181,7 @@ e2e-long: cluster-build  ## runs the tests with the marker `long` on a real Kube
 	$(call run-e2e,long,--ignore tests/e2e/test_mesh.py)
 
 IN_OWN_CLUSTER = $(IN_CLUSTER) -m pytest --tb=short --no-summary $(ARGS)
-e2e-mesh: cluster-build  ## runs all tests with Istio's sidecars, in mode STRICT; needs root on Linux
+e2e-mesh: cluster-istio  ## runs all tests with Istio's sidecars, in mode STRICT; needs root on Linux
 	$(IN_OWN_CLUSTER) tests/e2e/test_mesh.py -m ''
 
 e2e-gitops: cluster-build  ## releases and reverts with Argo CD's real controller; needs root and micromamba
@@ -200,6 +208,9 @@ simulate: $(VENV)/stamp  ## plays 1,000 new stories without a cluster, on all co
 e2e-quickstart: cluster-build  ## runs the steps of `make quickstart` that need neither kind nor Docker; needs root
 	$(BIN)/python -m tests.programs postgresql
 	$(IN_OWN_CLUSTER) tests/e2e/quickstart.py
+
+e2e-kind: packages-kind $(VENV)/stamp  ## runs the quick start, a release, the tutorials and the uninstall on real kind and Docker; needs root
+	$(BIN)/python -m tests.kind $(BIN)/pytest tests/kind/steps.py --exitfirst --capture=no --tb=short --durations=0 $(ARGS)
 
 OLDEST := followed_image whole_image stop_first_image restart init_containers steps
 e2e-oldest: cluster-build  ## runs each way of delivery on the oldest supported Kubernetes; needs root and micromamba
@@ -318,11 +329,14 @@ screenshot: cluster-build  ## writes dashboard.png and status.svg into docs/imag
 
 ##@ Release
 
-DIST := linux/amd64 linux/arm64 windows/amd64 windows/arm64
+PLATFORMS := linux/amd64,linux/arm64
+COMMA := ,
+# Whoever names PLATFORMS wants programs only for these.
+DIST = $(subst $(COMMA), ,$(PLATFORMS)) $(if $(filter file,$(origin PLATFORMS)),windows/amd64 windows/arm64)
 dist:  ## builds the launcher and hotupgrade-update for hosts without Kubernetes, into dist
 	rm -rf dist && mkdir dist
 	set -e; cd sidecar/launcher; export CGO_ENABLED=0; for platform in $(DIST); do \
-	  export GOOS=$${platform%/*} GOARCH=$${platform#*/}; \
+	  export GOOS=$${platform%%/*} GOARCH=$$(echo $$platform | cut -d / -f 2); \
 	  for program in launcher:. update:./cmd/hotupgrade-update; do \
 	    go build -trimpath -buildvcs=false -ldflags '-s -w -X main.version=$(VERSION)' \
 	      -o "$(CURDIR)/dist/hotupgrade-$${program%:*}-$(VERSION)-$$GOOS-$$GOARCH$$(go env GOEXE)" $${program#*:}; done; done
@@ -337,7 +351,6 @@ TAG = $(VERSION)$(if $(IS_RELEASE),,$(BUILD))
 tag:  ## prints the tag of this build's images, which is also the version of its chart
 	@echo $(TAG)
 
-PLATFORMS := linux/amd64,linux/arm64
 BUILDER = $(notdir $(firstword $(foreach each,docker podman buildah,$(shell command -v $(each)))))
 PUSH = REGISTRY=$(or $(REGISTRY),$(error REGISTRY is empty: make $@ REGISTRY=host/path)) \
   TAG=$(TAG) PLATFORMS=$(PLATFORMS) BUILDER=$(BUILDER) PYTHON=$(PYTHON)
@@ -345,6 +358,7 @@ images:  ## builds the three images for PLATFORMS and pushes them: make images R
 	$(PUSH) deploy/push-images.sh
 
 release:  ## pushes images and chart to REGISTRY=host/path, and writes the other files into dist
+	@$(PUSH) deploy/release.sh check
 	$(MAKE) dist VERSION=$(TAG)
 	$(PUSH) deploy/release.sh
 

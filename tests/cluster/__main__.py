@@ -14,7 +14,7 @@ from tools import go_tools
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.cluster", description=__doc__)
     verbs = parser.add_subparsers(dest="verb", required=True)
-    verbs.add_parser("build", help="build everything that is not in the cache")
+    verbs.add_parser("build", help="build what is not in the cache, except Istio")
     verbs.add_parser("shell", help="a shell in the cluster, with KUBECONFIG and PATH")
     verbs.add_parser("clean", help="remove what killed clusters left")
     run = verbs.add_parser("run", help="run a command in the cluster; exits with its exit code")

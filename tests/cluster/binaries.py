@@ -5,7 +5,7 @@ import re
 import subprocess
 from pathlib import Path
 
-from tests.cluster import conda, istio, versions
+from tests.cluster import conda, versions
 from tests.cluster.cache import cached, digest, digest_of_files
 from tests.cluster.layout import OLDEST_VARIABLE
 from tools.go_tools import BUILD_FLAGS, BUILD_VARIABLES, binary
@@ -29,8 +29,6 @@ VERSION_PACKAGE = "k8s.io/component-base/version"
 
 def build() -> list[Path]:
     """Builds everything that is not in the cache. Returns the programs of the node."""
-    istio.build()
-    istio.sidecar()
     kubebox_key = digest_of_files([*KUBEBOX.glob("go.*"), *KUBEBOX.rglob("*.go")])
     kubebox = cached("kubebox", kubebox_key, _kubebox)
     return [file for folder in (kubebox, containerd()) for file in sorted(folder.iterdir())]

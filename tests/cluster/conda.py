@@ -13,15 +13,19 @@ from tests.cluster.requirements import CannotStart
 
 def programs(package: str) -> Path:
     """The folder with the programs of one of versions.CONDA. Raises CannotStart."""
-    pinned = f"{package}={versions.CONDA[package]}"
+    return installed(package, f"{package}={versions.CONDA[package]}")
+
+
+def installed(name: str, *pinned: str) -> Path:
+    """The folder with the programs of packages, each as NAME=VERSION. Raises CannotStart."""
 
     def install(target: Path) -> None:
         if not shutil.which("micromamba"):
-            raise CannotStart(f"cannot install {pinned}: there is no `micromamba` in PATH")
+            raise CannotStart(f"cannot install {name}: there is no `micromamba` in PATH")
         where = ("--prefix", str(target / "env"), "--override-channels", "--channel", "conda-forge")
-        subprocess.run(["micromamba", "create", "--quiet", "--yes", *where, pinned], check=True)
+        subprocess.run(["micromamba", "create", "--quiet", "--yes", *where, *pinned], check=True)
 
-    return cached(package, digest(pinned), install) / "env/bin"
+    return cached(name, digest(*pinned), install) / "env/bin"
 
 
 if __name__ == "__main__":

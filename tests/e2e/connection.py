@@ -2,8 +2,8 @@
 
 import subprocess
 import sys
-from pathlib import Path
 
+from tests.e2e.node import processes_in
 from tests.e2e.pod import Pod
 
 SECONDS = 3.0
@@ -21,15 +21,6 @@ def connects(source: Pod | None, address: str, port: int) -> bool:
 
 def in_network_of(pod: Pod) -> list[str]:
     """A command that runs its arguments in the pod's network namespace."""
-    return ["nsenter", "--target", str(_process_of(pod)), "--net"]
-
-
-def _process_of(pod: Pod) -> int:
-    """Any process of the pod: they share its network namespace."""
-    for folder in Path("/proc").iterdir():
-        try:
-            if folder.name.isdigit() and f"pod{pod.uid}" in (folder / "cgroup").read_text():
-                return int(folder.name)
-        except OSError:
-            continue  # it has ended
-    raise AssertionError(f"cannot find a process of pod {pod.name}")
+    found = processes_in(f"pod{pod.uid}")  # they all share that namespace
+    assert found, f"cannot find a process of pod {pod.name}"
+    return ["nsenter", "--target", str(found[0].pid), "--net"]

@@ -58,40 +58,18 @@ class ExampleImages:
         for name in set(repositories) - self._pushed:
             registry = replace(self._registry, repository=name, pushed=[])
             for tag in PUBLIC.get(name, ()):
-                registry.push_image(tag, self._public(f"{name}:{tag}"))
+                registry.push_image(tag, public_image(f"{name}:{tag}", registry.folder))
             builds = re.findall(rf"VERSION=(\S+) --tag \S+/{name}:(\S+) (\S+)", self._builds)
             for version, tag, folder in builds:
                 registry.push_image(tag, self._built(EXAMPLES / folder, version))
             self._pushed.add(name)
-
-    def _public(self, reference):
-        name, tag = reference.rpartition("/")[2].split(":")
-        if name == "python":
-            return Image(name, (debian.base(),), (), user="")
-        (program,) = (each for each in PROGRAMS if each.name.lower().startswith(name))
-        image = Image(name, program.base(Release.FIRST), (), user="")
-        if name == "redis":
-            return image
-        files = [
-            Entry("usr/local/bin/docker-entrypoint.sh", POSTGRES_ENTRYPOINT, 0o755),
-            Entry("etc/passwd", b"root:x:0:0::/root:\npostgres:x:999:999::/var/lib/postgresql:\n"),
-        ]
-        path = f"{ENVIRONMENT['PATH']}:/usr/lib/postgresql/15/bin"
-        return replace(
-            self._with_files(image, files, "run/postgresql"),
-            entrypoint=("docker-entrypoint.sh",),
-            cmd=("postgres",),
-            environment={"PATH": path, "PG_VERSION": tag},
-            volumes=("/var/lib/postgresql/data",),
-            stop_signal=program.stop_signal,
-        )
 
     def _built(self, folder, version):
         text, files = Template((folder / "Dockerfile").read_text()).substitute(VERSION=version), []
         for word, rest in re.findall(r"^(\w+) (.*)", text, re.MULTILINE):
             match word:
                 case "FROM":
-                    image = self._public(rest)
+                    image = public_image(rest, self._registry.folder)
                 case "WORKDIR":
                     image = replace(image, work_dir=rest)
                 case "USER":
@@ -108,8 +86,33 @@ class ExampleImages:
                         files.append(Entry(path, (folder / each).read_bytes()))
                 case _:
                     assert word == "ARG", f"cannot build {folder}: {word} is not supported"
-        return self._with_files(image, files) if files else image
+        return _with_files(image, self._registry.folder, files) if files else image
 
-    def _with_files(self, image, files, *folders):
-        write_layer(file := self._registry.folder / f"{uuid.uuid4()}.tar", files, folders)
-        return replace(image, layers=(*image.layers, layer_of(file)))
+
+def public_image(reference, folder):
+    """folder: for its small layers."""
+    name, tag = reference.rpartition("/")[2].split(":")
+    if name == "python":
+        return Image(name, (debian.base(),), (), user="")
+    (program,) = (each for each in PROGRAMS if each.name.lower().startswith(name))
+    image = Image(name, program.base(Release.FIRST), (), user="")
+    if name == "redis":
+        return image
+    files = [
+        Entry("usr/local/bin/docker-entrypoint.sh", POSTGRES_ENTRYPOINT, 0o755),
+        Entry("etc/passwd", b"root:x:0:0::/root:\npostgres:x:999:999::/var/lib/postgresql:\n"),
+    ]
+    path = f"{ENVIRONMENT['PATH']}:/usr/lib/postgresql/15/bin"
+    return replace(
+        _with_files(image, folder, files, "run/postgresql"),
+        entrypoint=("docker-entrypoint.sh",),
+        cmd=("postgres",),
+        environment={"PATH": path, "PG_VERSION": tag},
+        volumes=("/var/lib/postgresql/data",),
+        stop_signal=program.stop_signal,
+    )
+
+
+def _with_files(image, folder, files, *folders):
+    write_layer(file := folder / f"{uuid.uuid4()}.tar", files, folders)
+    return replace(image, layers=(*image.layers, layer_of(file)))

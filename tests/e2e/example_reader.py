@@ -20,6 +20,23 @@ VARYING = re.compile(
 )
 
 
+def commands_of(page):
+    """Each command of a page: its section's heading, the command, and the output that is shown."""
+    return [
+        (section.partition("\n")[0], *found)
+        for section in (ROOT / page).read_text().replace("\\\n", "").split("\n## ")
+        for found in COMMAND.findall(section)
+    ]
+
+
+def check_quickstart_results(output):
+    """Both clients got their answers. PostgreSQL ends a session that is open when it stops."""
+    blocks = [each for each in output.split("==> ") if each.startswith("Result")]
+    web, db = (re.findall(r"^ +\d+ (.*)", each, re.MULTILINE) for each in blocks)
+    assert web == ["Hello from v1", "Hello from v2"], blocks
+    assert db[-1] == "written" and len(db) <= 2 and "refused" not in db[0], blocks
+
+
 def missing_lines(shown, output):
     """In a line that is shown, `...` stands for any text."""
 
@@ -52,11 +69,7 @@ class Reader:
 
     def __init__(self, namespace, page):
         self._namespace, self._transcript = namespace, ""
-        self._commands = [
-            (section.partition("\n")[0], *found)
-            for section in (ROOT / page).read_text().split("\n## ")
-            for found in COMMAND.findall(section)
-        ]
+        self._commands = commands_of(page)
         namespace.kubectl(
             "label", "namespace", namespace.name, "pod-security.kubernetes.io/enforce-"
         )

@@ -14,6 +14,8 @@ STAYS_READY = timedelta(seconds=11)
 def set_back_off(operator: Namespace, longest: str) -> None:
     """longest: as the kubelet prints it."""
     layout = operator.cluster.layout
+    if not layout.back_off.exists():
+        return  # the kubelet of kind always has the default
     api = Api(layout.kubeconfig("admin"))
 
     def is_old_enough() -> bool:

@@ -42,7 +42,8 @@ def processes_in(cgroup: str) -> list[Process]:
         if not folder.name.isdigit():
             continue
         try:
-            if cgroup not in (folder / "cgroup").read_text():
+            # The cgroup driver systemd, which kind uses, writes a UID with underscores.
+            if cgroup not in (folder / "cgroup").read_text().replace("_", "-"):
                 continue
             command = (folder / "cmdline").read_bytes().decode(errors="replace").split("\0")
         except OSError:

@@ -2,12 +2,11 @@
 install the operator, so they have a cluster of their own."""
 
 import os
-import re
 import subprocess
 
 from tests.cluster.images import names
 from tests.e2e.example_images import example_images
-from tests.e2e.example_reader import PATH, provide_volume
+from tests.e2e.example_reader import PATH, check_quickstart_results, provide_volume
 from tests.reports import ROOT, write_report
 
 
@@ -35,9 +34,7 @@ def test_quickstart_releases_both_apps_and_can_begin_again(cluster, tmp_path):
         images.push("web", "library/postgres")
         output = quickstart(tmp_path, "install", "web", "postgresql", "next")
     write_report("quickstart", output)
-    counted = re.findall(r"^ +\d+ (.*)", output, re.MULTILINE)
-    assert [*counted[:2], counted[-1]] == ["Hello from v1", "Hello from v2", "written"]
-    assert not [each for each in counted if re.search("refused|urlopen", each)]
+    check_quickstart_results(output)
 
     quickstart(tmp_path, "install")
     assert cluster.list("pod", "quickstart") == []

@@ -13,27 +13,28 @@ UNUSED = ("/usr/share/doc/*", "/usr/share/man/*", "/usr/share/locale/*", "/usr/s
 
 def base() -> Layer:
     """libstdc++6 is for the operator's CEL library. The Dockerfiles' base image has it, too."""
-    return _layer("base", "python3", "ca-certificates", "libstdc++6")
+    return with_packages("base", "python3", "ca-certificates", "libstdc++6")
 
 
 def with_pip() -> Layer:
     """base() with pip and venv, as in the Dockerfiles' base image."""
     packages = ("python3-pip", "python3-venv", "python-is-python3", "ca-certificates", "libstdc++6")
-    return _layer("with-pip", *packages)
+    return with_packages("with-pip", *packages)
 
 
 def nginx() -> Layer:
-    return _layer("nginx", "nginx-light")
+    return with_packages("nginx", "nginx-light")
 
 
 def next_release(name: str, *packages: str) -> Layer:
     """The Debian after that of the other layers, for releases that change their base image."""
-    return _layer(f"next-{name}", *packages, suite=versions.NEXT_DEBIAN_SUITE)
+    return with_packages(f"next-{name}", *packages, suite=versions.NEXT_DEBIAN_SUITE)
 
 
-def _layer(name: str, *packages: str, suite: str = versions.DEBIAN_SUITE) -> Layer:
+def with_packages(name: str, *packages: str, suite: str = versions.DEBIAN_SUITE) -> Layer:
     def build(target: Path) -> None:
         command = ["nice", "mmdebstrap", "--quiet", "--variant=essential"]
+        command += ["--dpkgopt=force-unsafe-io"]  # an interrupted build is thrown away
         command += [f"--dpkgopt=path-exclude={path}" for path in UNUSED]
         command += [f"--include={','.join(packages)}", suite, str(target)]
         subprocess.run(command, check=True, stdout=sys.stderr)

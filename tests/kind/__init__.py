@@ -1,0 +1,1 @@
+"""Tests on real kind and Docker. README.md describes them."""
