@@ -20,7 +20,7 @@ nav:
   - Is it for my workload?: workloads.md
   - Quick start on kind: quickstart.md
   - Upgrade a web app: getting-started.md
-  - Upgrade PostgreSQL: postgresql.md
+  - Upgrade a database: postgresql.md
   - Install: install.md
 - Understand:
   - How it works: concepts.md
@@ -28,8 +28,6 @@ nav:
   - Failures and rollback: rollback.md
 - Tasks:
   - Release from a pipeline: upgrade.md
-  - Web servers: web-servers.md
-  - Databases: databases.md
   - Workers and model servers: workers.md
   - Base images: base-images.md
   - Migrations: migrations.md
@@ -44,7 +42,6 @@ nav:
   - Monitor: monitor.md
   - Back up and restore: backup.md
   - Security: security.md
-  - Remove hotupgrade: uninstall.md
   - FAQ: faq.md
 - Advanced:
   - Named versions: artifacts.md
@@ -59,5 +56,4 @@ nav:
   - Glossary: glossary.md
   - Limits: limits.md
   - Performance: performance.md
-  - Design: design.md
   - Changelog: source/CHANGELOG.md

@@ -39,6 +39,7 @@ ONCE = "None is needed: it happens once."
 NEWER = "Upgrade hotupgrade."
 POLICY = "Add [an exception](policies.md#admission-policies)."
 INIT = "An init container with the app's image"
+OWN_IMAGE = "Give it an image of its own, if it need not change with the app."
 CURES: dict[Id, Cures] = {
     Id.ROLLING_STRATEGY: {
         "The HotUpgrade has `strategy.type: RollingUpdate`.": "Remove that field."
@@ -127,9 +128,10 @@ CURES: dict[Id, Cures] = {
         f"{INIT} has a `subPath`.": "Mount the whole volume there.",
         f"{INIT} fills an `emptyDir` that the app mounts with `subPathExpr` or a nested "
         "`subPath`.": "Use a plain name as the `subPath`.",
-        f"{INIT} is a native sidecar, has a device, or writes an `ephemeral` volume. Or it writes "
-        "a volume of a sidecar or of a later init container with another image, or an `emptyDir` "
-        "of an earlier one.": "Give it an image of its own, if it need not change with the app.",
+        f"{INIT} is a native sidecar, has a device, or writes an `ephemeral` volume.": OWN_IMAGE,
+        f"{INIT} writes a volume that it shares with a container that does not run again: a "
+        "sidecar, or an init container with another image. Sharing with an earlier init container "
+        "counts only for an `emptyDir`.": OWN_IMAGE,
     },
     Id.INIT_MEMORY: {
         f"{INIT} does not fit beside the old process in the pod's memory limit.": (
@@ -213,7 +215,7 @@ CURES: dict[Id, Cures] = {
     },
     Id.TOO_MANY_IMAGES: {
         f"A pod keeps {pod_checks.MOST_IMAGES} images on its node. This does not apply when "
-        "you go back to a stable image.": "None is needed: the new pod frees them."
+        "you roll back to a stable image.": "None is needed: the new pod frees them."
     },
     Id.POD_CANNOT_STOP: {
         "The app must stop first, and the pod was not created for that. A lock, for example, shows "

@@ -16,7 +16,7 @@ from tests.e2e.workload import response
 
 pytestmark = pytest.mark.long
 
-MANUAL = Path(__file__).parents[2] / "docs/cluster.md"
+MANUAL = Path(__file__).parents[2] / "docs/rules.md"
 AMOUNTS = {"cpu": "500m", "memory": "128Mi"}
 GUARANTEED = {"requests": AMOUNTS, "limits": AMOUNTS}
 MORE = {kind: {"memory": "512Mi"} for kind in GUARANTEED}

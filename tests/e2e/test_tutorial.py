@@ -115,11 +115,11 @@ def test_tutorial(namespace: Namespace, images: registry.Registry, tmp_path) -> 
     assert "ProcessExited" in reader.follow("Deploy a broken version")
     assert versions() == ["v4", "v4"]
 
-    reader.follow("Go back")
+    reader.follow("Roll back")
     namespace.until("the pods run v2", lambda: versions() == ["v2", "v2"])
     assert namespace.status("web").going_back
     report = load.stop()
     assert report.failed == 0, report
     assert [pod.identity for pod in namespace.pods("web")] == before
     reader.follow("Clean up")
-    assert not reader.sections
+    assert [heading for heading, text in reader.sections.items() if "```console" in text] == []

@@ -41,7 +41,7 @@ def main(name: str, arguments: list[str]) -> int:
         if f"namespace/{OPERATOR_NAMESPACE}" in before:
             raise CannotStart(
                 f"the kind cluster {name} has the namespace {OPERATOR_NAMESPACE}, which the tests "
-                "create: use a new cluster, or follow docs/uninstall.md"
+                "create: use a new cluster, or follow docs/install.md#uninstall"
             )
         node.restart(cluster)  # after an earlier install: docs/security.md#after-a-reinstall
         layout = node.connect(Path(folder, "inside"), f"127.0.0.1:{API_PORT}").layout

@@ -18,7 +18,7 @@ from tests.kind.node import Node, docker
 from tests.reports import ROOT
 
 INSTALL = "README.md"
-WEB, POSTGRESQL, UNINSTALL = "docs/getting-started.md", "docs/postgresql.md", "docs/uninstall.md"
+WEB, POSTGRESQL, UNINSTALL = "docs/getting-started.md", "docs/postgresql.md", "docs/install.md"
 REGISTRY = "localhost:5005/release"  # in the quick start's registry, apart from its images
 PLUGIN_OF_QUICKSTART = 'PATH="$PWD/.demo/bin:$PATH"'
 SAMPLE = (  # between them, they use the node's processes, its registry, artifacts and a load
@@ -138,7 +138,7 @@ def test_restart_of_the_node_keeps_pods_versions_and_rows(node, cluster):
 
 def test_operator_of_the_quickstart_is_uninstalled(node, cluster):
     user("kubectl delete namespace quickstart")
-    follow(UNINSTALL, "From the cluster", until="What can go wrong")
+    follow(UNINSTALL, "Uninstall", until="If Helm refuses to uninstall")
     node.restart(cluster)  # the manual asks for that before another install
 
 
@@ -167,9 +167,9 @@ def test_tutorial_for_a_web_app(default):
 
     follow(WEB, "Deploy a new version", until="Finish the upgrade")
     default.until("the rollback window", is_in_window, WAIT_SECONDS)
-    assert follow(WEB, "Finish the upgrade", until="Go back").endswith("\nfailed\n")
+    assert follow(WEB, "Finish the upgrade", until="Roll back").endswith("\nfailed\n")
     assert greetings(default) == ["Hello from v2"] * 2
-    follow(WEB, "Go back", until="Clean up")
+    follow(WEB, "Roll back", until="Clean up")
     user("kubectl hotupgrade status web --wait")
     assert greetings(default) == ["Hello from v1"] * 2
     assert [pod.identity for pod in default.pods("web")] == before
@@ -187,8 +187,8 @@ def test_tutorial_for_postgresql(default):
     failed = [line for line in default.kubectl("logs", "db-client").splitlines() if "fail" in line]
     assert len(failed) <= 1
     assert "refused" not in str(failed)
-    assert follow(POSTGRESQL, "Release a broken version", until="Go back").endswith("\nfailed\n")
-    follow(POSTGRESQL, "Go back", until="Clean up")
+    assert follow(POSTGRESQL, "Release a broken version", until="Roll back").endswith("\nfailed\n")
+    follow(POSTGRESQL, "Roll back", until="Clean up")
     written = default.kubectl("logs", "db-client").splitlines().count("written")
     assert rows(default) >= written > 0
     follow(POSTGRESQL, "Clean up")
@@ -197,7 +197,7 @@ def test_tutorial_for_postgresql(default):
 
 def test_uninstall_leaves_a_plain_app(default):
     follow(WEB, until="Deploy a new version")
-    follow(UNINSTALL, until="What can go wrong")
+    follow(UNINSTALL, "Disable a workload", until="If Helm refuses to uninstall")
     until_pods(default, 2)
     assert [pod.containers for pod in default.pods("web")] == [("web",)] * 2
     assert greetings(default) == ["Hello from v1"] * 2
