@@ -73,7 +73,7 @@ COMMANDS = {
     ),
     "abort": Help(
         "roll the current upgrade back in every pod",
-        "The workload still names the new image. Use `undo` to change that, or to go back from "
+        "The workload still names the new image. Use `undo` to change that, or to roll back "
         "a release that has finished.",
         {"Cancel the release that is in progress": "abort web"},
     ),
@@ -88,12 +88,12 @@ COMMANDS = {
         {"Apply a ConfigMap that you have changed": "restart web"},
     ),
     "undo": Help(
-        "go back to a version that was stable",
+        "roll back to a version that was stable",
         "It restores neither data nor ConfigMaps. For a database, first check that the earlier "
         "version can read the data.",
         {
-            "Go back to the last good version": "undo web",
-            "Go back to a version that `history` lists": "undo web --to 1.8.1",
+            "Roll back to the last good version": "undo web",
+            "Roll back to a version that `history` lists": "undo web --to 1.8.1",
         },
     ),
     "enable": Help(

@@ -83,7 +83,7 @@ def undo_button(
         wanted = Request(Verb.UNDO_TO, f"{version.key}/page")
         allowed = rights.request and not refusal(wanted, found, now)
         name = found.name_of(version.key, "")
-        question = f"Go back to {name} in every pod, without steps?"
+        question = f"Roll back to {name} in every pod, without steps?"
     if found.is_halted or found.delivery.way == DeliveryWay.STOP_FIRST:
         question += " The present version may have migrated the data."
     press = Press(Verb.UNDO, state_of(found, Verb.UNDO), version.key)
