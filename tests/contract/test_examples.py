@@ -43,5 +43,7 @@ def test_kubernetes_knows_every_field_of_the_rest(example, kubernetes):
 
 def test_output_may_differ_from_its_page_in_counts_but_not_in_versions():
     assert not missing_lines("...\n 12 Hello from v1", "more\n345 Hello from v1")
+    assert not missing_lines("undo web --namespace default", "undo web --namespace web-3")
+    assert not missing_lines("v2 in 2 of 2 pods", "v2 in 1 of 2 pods; the rollback is under way")
     assert missing_lines("12 Hello from v1", "12 Hello from v2")
     assert missing_lines("runs postgres:15.13", "runs postgres:15.14")

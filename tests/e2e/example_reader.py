@@ -14,10 +14,12 @@ from tests.reports import ROOT, write_report
 
 PATH = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
 COMMAND = re.compile(r"^\$ (.*)\n((?:(?!\$ |```).*\n)*)", re.MULTILINE)
-# Names of pods, digests, and numbers or times that are no part of a version.
+# Names of pods and namespaces, digests, and numbers or times that are no part of a version.
 VARYING = re.compile(
     r"-\w{8,10}-\w{5}\b|\b[0-9a-f]{8,}\b|(?<![\w:.])\d[\d.]*(?:m\d+s| ?m?s|m)?(?![\w.])"
+    r"|(?<=--namespace )\S+"
 )
+UNDER_WAY = "; the rollback is under way"  # `status --wait` may see a failure before its end
 
 
 def commands_of(page):
@@ -41,7 +43,8 @@ def missing_lines(shown, output):
     """In a line that is shown, `...` stands for any text."""
 
     def lines(text):
-        return {" ".join(VARYING.sub("#", line).split()) for line in text.splitlines()}
+        general = VARYING.sub("#", text.replace(UNDER_WAY, ""))
+        return {" ".join(line.split()) for line in general.splitlines()}
 
     def is_printed(line):
         pattern = ".*".join(re.escape(part.strip()) for part in line.split("..."))
