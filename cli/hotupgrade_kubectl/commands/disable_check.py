@@ -8,8 +8,14 @@ from hotupgrade_api.revision import restart_of
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.objects.pod import Pod
 from hotupgrade_operator.for_plugin.failures import command
-from hotupgrade_operator.for_plugin.objects import HoldState, Object, Workload, follows_workload
-from hotupgrade_operator.for_plugin.statuses import Reason, revisions
+from hotupgrade_operator.for_plugin.objects import (
+    HoldState,
+    Object,
+    Workload,
+    data_version,
+    follows_workload,
+)
+from hotupgrade_operator.for_plugin.statuses import ConditionType, Reason, revisions
 
 
 def release_problem(workload: Workload, found: HotUpgrade | None, pods: Sequence[Pod]) -> str:
@@ -28,6 +34,15 @@ def release_problem(workload: Workload, found: HotUpgrade | None, pods: Sequence
             f"new pods would run the program of their image, not version {version}: first roll out "
             "an image that has this version"
         )
+    # A deletion or a restore of the HotUpgrade drops its status, but this stays on the workload.
+    if (data := workload.data_version) and (newest := data.started or data.stable):
+        return (
+            f"version {newest.version or newest.revision} may have migrated the data, and new pods "
+            "would run the program of their image: first roll out an image that has this version; "
+            f"then remove the annotation {data_version.ANNOTATION}, if it is still there"
+        )
+    if found and (why := _other_image(workload, found)):
+        return f"new pods would not get what serves now: {why}"
     return ""
 
 
@@ -62,6 +77,14 @@ def _is_under_way(found: HotUpgrade) -> bool:
     is_open = status.update_revision not in ("", status.stable_revision)
     is_superseded = any(each.reason == Reason.SUPERSEDED for each in status.conditions)
     return status.phase == Phase.ROLLING_BACK or (is_open and not is_superseded)
+
+
+def _other_image(workload: Workload, found: HotUpgrade) -> str:
+    """A restored pod may have a newer image than the template, and data to match. The same reason
+    for a workload that replaces no pods is harmless, because `disable` replaces none either."""
+    ready = (each for each in found.status.conditions if each.type == ConditionType.READY)
+    kept = (each.message for each in ready if each.reason == Reason.PODS_NOT_REPLACED)
+    return "" if workload.unrollable else next(kept, "")
 
 
 def _named_version(found: HotUpgrade, pods: Sequence[Pod]) -> str:

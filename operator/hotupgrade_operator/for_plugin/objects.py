@@ -14,6 +14,7 @@ from hotupgrade_operator.objects.kube.quantity import parse_quantity
 from hotupgrade_operator.objects.kube.resource import Object, ObjectName, Resource
 from hotupgrade_operator.objects.kube.service_mesh import PROXIES
 from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
+from hotupgrade_operator.objects.records import data_version
 from hotupgrade_operator.objects.records.hold import HOLD_FIELDS, HoldState
 from hotupgrade_operator.objects.records.injection_record import read_record
 from hotupgrade_operator.objects.template_image import HARMLESS_LABELS

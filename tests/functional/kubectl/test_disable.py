@@ -6,9 +6,11 @@ from dataclasses import dataclass, field
 import pytest
 from aiohttp import web
 
+from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.resource import LABEL_NAME, LABEL_REVISION
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_kubectl.commands.disable_check import selector_problem
+from hotupgrade_operator.objects.records import data_version
 from hotupgrade_operator.objects.records.hold import ANNOTATION_STATE
 from tests.functional.kubectl.plugin import SPEC, Front
 from tests.functional.operator.operator_parts import until
@@ -18,6 +20,7 @@ from tests.worlds.resource_autoscalers import after_command, command_in, horizon
 DISABLE = ("disable", "deployment/web", "--yes")
 FOLLOWS = {**SPEC, "artifact": {"source": {"oci": {}}}}
 HALTED = {"type": "Halted", "status": "True", "reason": "ProcessExited"}
+RESTORED = {"type": "Ready", "status": "False", "reason": "PodsNotReplaced", "message": "has web:2"}
 
 
 @dataclass
@@ -129,6 +132,7 @@ async def test_dry_run_says_what_happens_and_how_to_restore_an_autoscaler(plugin
         ({"spec": SPEC, "conditions": [HALTED]}, "may have migrated the data"),
         ({"spec": SPEC, "revision": "a1", "stableVersion": "1.8"}, "not version 1.8"),
         ({"spec": SPEC, "dataRevision": "a1"}, "not version a1"),
+        ({"conditions": [RESTORED]}, "would not get what serves now: has web:2"),
         ({"deployment": workload(selector={"matchLabels": {LABEL_NAME: "web"}})}, "its selector"),
     ],
 )
@@ -151,6 +155,19 @@ def test_service_must_not_lose_its_pods(selector, is_refused):
         workload(), [{"metadata": metadata, "spec": {"selector": selector}}], "web"
     )
     assert why.startswith("Service front would lose all pods") == is_refused
+
+
+@pytest.mark.parametrize("is_deleted", [False, True])
+async def test_data_of_a_named_version_counts_without_a_status(plugin, front, is_deleted):
+    deployment = workload()
+    data = data_version.DataVersion("uid", "uid", BootConfig(revision="a1", version="1.8"))
+    deployment["metadata"]["annotations"] = {data_version.ANNOTATION: data_version.encode(data)}
+    await enable(plugin, deployment, SPEC, revision="")
+    if is_deleted:
+        await plugin.server.delete(kind_of("hotupgrades"), "shop", "web")
+    refused = await plugin.run(*DISABLE, "--timeout=1")
+    assert (refused.code, writes(front)) == (1, [])
+    assert "version 1.8 may have migrated the data" in refused.error
 
 
 async def test_release_that_begins_after_the_checks_is_not_rolled_out(plugin, front):
