@@ -14,6 +14,7 @@ LISTS = {
         layout.STORE_VOLUME,
         layout.STORE_MEMORY_VOLUME,
         layout.SOCKET_VOLUME,
+        layout.TWIN_SOCKET_VOLUME,
         layout.NO_TOKEN_VOLUME,
     ),
 }

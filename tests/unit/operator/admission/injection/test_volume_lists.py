@@ -2,6 +2,7 @@
 
 import pytest
 
+from hotupgrade_api.artifact import Artifact, OciScope, OciSource, Source
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.resource import ANNOTATION_INJECTED
 from hotupgrade_operator.admission.injection.inject import inject, not_injected
@@ -9,6 +10,7 @@ from tests.worlds.admitted_pods import Pod, pod, what
 
 SAFE = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"
 OPT_IN, OPT_OUT = "backup.velero.io/backup-volumes", "backup.velero.io/backup-volumes-excludes"
+WITH_TWIN = what(artifact=Artifact(source=Source(oci=OciSource(scope=OciScope.IMAGE))))
 
 
 def keeps_its_node(found: Pod) -> bool:
@@ -45,13 +47,14 @@ def copied(found, by_default):
     return [each["name"] for each in volumes if "emptyDir" in each and each["name"] not in excluded]
 
 
+@pytest.mark.parametrize("injection", [what(), WITH_TWIN], ids=["path", "twin"])
 @pytest.mark.parametrize("by_default", [True, False])
 @pytest.mark.parametrize("own", [{}, {OPT_OUT: "cache"}, {OPT_IN: "files"}])
-def test_backup_has_the_same_volumes_as_that_of_a_plain_pod(own, by_default):
+def test_backup_has_the_same_volumes_as_that_of_a_plain_pod(own, by_default, injection):
     before = pod()
     before["spec"]["volumes"] = [{"name": name, "emptyDir": {}} for name in ("cache", "files")]
     before["metadata"]["annotations"] = dict(own)
-    after = inject(before, what())
+    after = inject(before, injection)
     assert copied(after, by_default) == copied(before, by_default)
     again = not_injected(after, InjectionRecord(refused="why"))["metadata"]["annotations"]
     assert {key: again[key] for key in again if key != ANNOTATION_INJECTED} == own
