@@ -133,7 +133,9 @@ def _waits_for_first_pod(wanted: Wanted) -> bool:
 def _waits_for_image(wanted: Wanted, progress: str) -> ConditionContent | None:
     if wrong := wrong_image.pods(wanted):
         why = missed_injection.why_wrong_image_stays(wanted)
-        kept = f"{why}, so it stays: delete it, or set its image in the template"
+        kept = f"{why}, so it stays: delete it"
+        if not wrong_image.have_template_image(wanted):
+            kept += ", or set its image in the template"
         advice = kept if why else "it is to be replaced"
         return false(Reason.PODS_NOT_REPLACED, f"{first_of(len(wrong), *wrong[0])}; {advice}")
     if moved_tag(wanted.image_facts):

@@ -38,10 +38,14 @@ def problem(wanted: Wanted, pod: AssessedPod) -> str:
     return f"it was created with {pod.first_image}, but the pod template has {wanted.app.image}"
 
 
+def have_template_image(wanted: Wanted) -> bool:
+    """Returns whether these pods differ from the template only in their variables."""
+    return {pod.running_image or pod.first_image for pod, _ in pods(wanted)} == {wanted.app.image}
+
+
 def why_kept(wanted: Wanted) -> str:
     """Returns why only a person may replace such a pod; empty if the operator may."""
-    images = {pod.running_image or pod.first_image for pod, _ in pods(wanted)}
-    if wanted.delivery.keeps_data and images != {wanted.app.image}:
+    if wanted.delivery.keeps_data and not have_template_image(wanted):
         return "the template's image may be older than its data"
     if not may_roll(wanted.spec):
         return "spec.strategy.type is HotOnly"

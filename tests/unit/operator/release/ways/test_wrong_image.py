@@ -162,10 +162,11 @@ def test_pod_that_lacks_the_variables_of_a_restart_is_replaced(make, more):
 def test_such_a_pod_stays_if_another_image_has_had_its_data():
     w = with_old_env(stopping(FOLLOWS, top=CLAIMS), first_image="app:2")
     assert (w.rolls, w.singles, w.condition("Ready")[0]) == ([], [], "False")
+    assert w.message("Ready").endswith("delete it, or set its image in the template")
 
 
 def test_such_a_pod_stays_while_its_workload_replaces_none():
     w = image_world(FOLLOWS)
     w.change_workload(unrollable="its rollouts are paused")
-    assert "its rollouts are paused" in with_old_env(w).message("Ready")
+    assert with_old_env(w).message("Ready").endswith("rollouts are paused, so it stays: delete it")
     assert (w.rolls, w.singles) == ([], [])
