@@ -203,8 +203,8 @@ def _of_named(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Res
             return rolling.resolve(seen, spec, source, Why(CauseId.OUTDATED_POD, why))
         why += ": replace the pods, for example with `kubectl rollout restart`"
     else:
-        errors = [*(c.problem for c in found), *(pod.image_container_error for pod in seen.pods)]
-        why = next(filter(None, errors), "")
+        # A passing error of the API server must not stall the release: the request is repeated.
+        why = next((each.problem for each in found if each.problem), "")
     waits = unavailable(ref, why) if why else pulling(seen, f"{ref} and checks {path}")
     return replace(waits, check=check)
 

@@ -84,6 +84,18 @@ def test_a_missing_image_is_reported_and_used_once_it_is_pushed() -> None:
     assert w.condition("Ready") == ("True", "Upgraded")
 
 
+def test_a_passing_error_of_the_api_server_is_not_blamed_on_the_image() -> None:
+    w = image_world(from_image(), pods=1)
+    pod = w.find("web-0")
+    w.put(msgspec.structs.replace(pod, image_container_error="500 request timed out"))
+    w.reconcile()
+    assert (w.condition("Ready")[1], w.condition("Stalled")[0]) == ("ResolvingImage", "False")
+    assert "the last try failed: 500 request timed out" in w.message("Ready")
+    w.put(pod)
+    w.settle()
+    assert w.condition("Ready") == ("True", "Upgraded")
+
+
 def test_the_last_version_stays_in_force_while_an_image_is_resolved() -> None:
     w = image_world(from_image())
     w.settle()
