@@ -31,6 +31,7 @@ class Memory(RememberedStatus, frozen=True, kw_only=True):
     # From status.upgrades, which has the last spec.revisionHistoryLimit releases.
     released_images: frozenset[str]
     unproven_images: frozenset[str]  # of the releases that have not become stable
+    once_rejected: frozenset[str]  # revisions, also if they were tried again since
     last_stable_image: str
     images_since_stable: tuple[tuple[str, str], ...]  # with their start times, the newest first
     has_open_release: bool
@@ -54,6 +55,7 @@ class Memory(RememberedStatus, frozen=True, kw_only=True):
             **_remembered(status),
             released_images=frozenset(each.image for each in records if each.image),
             unproven_images=frozenset(e.image for e in records if e.result != Result.STABLE),
+            once_rejected=frozenset(e.revision for e in records if e.result == Result.REJECTED),
             last_stable_image=stable[-1] if stable else "",
             images_since_stable=tuple((e.image, e.started_at) for e in recent if e.image),
             has_open_release=any(not each.result for each in records[-1:]),

@@ -12,7 +12,7 @@ import msgspec
 from msgspec.structs import replace
 
 from hotupgrade_api.agent_messages import FINAL, FailureReason, PodState, Progress
-from hotupgrade_api.command_order import command_id
+from hotupgrade_api.command_order import command_id, is_older
 from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.revision import program_of, restart_of
 from hotupgrade_operator.release.model.wanted import AssessedPod
@@ -56,6 +56,7 @@ class Attempt(msgspec.Struct, frozen=True, dict=True):
     is_stable: bool = False  # the revision is the stable one
     is_started: bool = False  # pods commit it before its start, so a commit proves nothing
     has_steps_left: bool = False
+    follows_rejection: bool = False  # an earlier attempt at the revision was rejected
 
     @cached_property
     def in_flight(self) -> frozenset[str]:
@@ -80,7 +81,14 @@ class Attempt(msgspec.Struct, frozen=True, dict=True):
             return False
         requested = progress.reason is FailureReason.REQUESTED
         failed_now = pod.uid in self.in_flight and progress.revision == self.revision
-        return (failed_now and not requested) or self.tries_of(pod) > 0
+        counts = failed_now and not requested and not self._was_given_up(pod, progress)
+        return counts or self.tries_of(pod) > 0
+
+    def _was_given_up(self, pod: AssessedPod, progress: Progress) -> bool:
+        """A try of a rejected attempt may fail before its rollback arrives. It lacks the fix, so it
+        must not reject a retry. A pod that keeps the failed version would get no new try."""
+        is_earlier = self.follows_rejection and is_older(progress.id, self.command_id())
+        return is_earlier and not _keeps_failed(pod, self.revision)
 
     def tries_of(self, pod: AssessedPod) -> int:
         """Counts this attempt's failed tries in the pod, from its agent's last command."""

@@ -88,6 +88,7 @@ def attempt(seen: Observation, memory: Memory, target: Target) -> Attempt:
         is_stable=is_stable,
         is_started=target.revision == memory.started.revision,
         has_steps_left=not is_stable and step < len(seen.spec.strategy.steps),
+        follows_rejection=target.revision in memory.once_rejected,
     )
 
 

@@ -111,6 +111,26 @@ def test_failure_before_a_retry_does_not_count_while_its_command_is_on_the_way()
     assert w.condition("Ready") == ("False", "Upgrading")
 
 
+@pytest.mark.parametrize("by", ["retry", "edit"])
+@pytest.mark.parametrize("fails_first", [True, False])
+def test_try_that_missed_its_rollback_does_not_reject_the_next_attempt(by, fails_first) -> None:
+    w = world(BAD, pods=2, strategy=Strategy(max_concurrent=2))
+    w.reconcile()
+    w.finish_one(w.find("web-0"))
+    assert w.decide().rejection  # web-1 does not get its command
+    if by == "retry":
+        w.request("retry/1")
+    else:
+        w.apply(w.seen.spec)
+    if not fails_first:
+        w.decide()
+    w.finish_one(w.find("web-1"))
+    assert w.reconcile().rejection is None
+    assert len(w.started) == 4
+    w.finish_one(w.find("web-1"))
+    assert w.reconcile().rejection.pod == "web-1"
+
+
 def test_undo_restores_the_previous_revision_and_retry_the_new_one() -> None:
     w = upgraded()
     other = revision_of(BAD)
