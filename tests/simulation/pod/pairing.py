@@ -60,8 +60,10 @@ class PairedLauncher(Launcher):
         super().changed()
         if self.linked:
             Launcher.changed(self.linked)
-        if self.side and self.container.runs:
-            taker = self if self.side is Part.TAKING else self.linked
+        # A taker is alone after the giver's end, but a rollback still returns to the old process.
+        has_gone_back = self.serving is not None and self.serving.launcher is not self
+        if (self.side or has_gone_back) and self.container.runs:
+            taker = self.linked if self.side is Part.GIVING else self
             taker._follow_move()
 
     def leave(self):

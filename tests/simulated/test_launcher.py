@@ -1,0 +1,12 @@
+"""The model of the launcher does what the real one does."""
+
+import pytest
+
+from tests.simulation.search import assert_passes
+from tests.stories.story import Story
+
+
+@pytest.mark.long
+def test_twin_leaves_the_app_to_the_restarted_container_after_a_rollback():
+    story = "Deployment 2 stateless Image: slow serving +1 kill-app +0.3 release / 1"
+    assert_passes(Story.parse(story))
