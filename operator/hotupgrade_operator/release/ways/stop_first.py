@@ -161,7 +161,9 @@ def started(wanted: Wanted, so_far: PlanSoFar) -> StartedVersion:
     memory, target, before = so_far.memory, so_far.target, so_far.memory.started
     is_stable = target.revision == memory.stable_revision
     is_undone = wanted.release.has_good_image and before.image != before.replaces
-    if before.revision != target.revision and (is_stable or memory.going_back or is_undone):
+    # A return to any other stable version keeps the record. New pods would otherwise get the last
+    # stable one, which may be older than their data and than what the user has asked for.
+    if before.revision != target.revision and (is_stable or is_undone):
         before = StartedVersion()
     if is_stable:
         return before if wanted.release.holds_rollout else StartedVersion()

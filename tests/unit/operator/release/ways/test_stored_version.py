@@ -13,6 +13,7 @@ from hotupgrade_operator.objects.records import running_version
 from hotupgrade_operator.release.model.actions import SetPermit, StoreVersion
 from hotupgrade_operator.release.rollout.decision import Goal
 from tests.worlds.followed_image import FOLLOWS
+from tests.worlds.image_world import digest
 from tests.worlds.stopping_world import CLAIMS, NEVER, RECREATE, run, stopping
 from tests.worlds.world import BAD, GOOD, pod, world
 
@@ -60,6 +61,29 @@ def test_restored_status_learns_the_version_before_any_pod_exists():
     run(w, 3)
     assert w.seen.status.started == w.seen.workload.hold.started == before
     assert (before.pods, w.releases) == (["web-2"], [])
+
+
+def test_return_to_an_earlier_image_keeps_the_name_of_a_missing_pod():
+    """Its successor would otherwise get the hold's good image, which nobody has asked for."""
+    w = stopping(FOLLOWS, 3, top=CLAIMS)
+    w.registry["app:3"] = digest(5)
+    for each in w.seen.pods:
+        w.put(replace(each, image_digest=digest(1)))
+    run(w, 2)
+    w.set_image("app:2")
+    run(w, 60)
+    w.set_image("app:3")
+    for _ in range(20):
+        run(w, 1)
+        if w.seen.status.started.pods:
+            break
+    w.seen = dataclasses.replace(w.seen, pods=w.seen.pods[:2])
+    w.set_image("app:1")
+    for _ in range(10):
+        run(w, 1)
+        assert "web-2" in w.seen.status.started.pods
+        assert "web-2" in w.seen.workload.hold.started.pods
+    assert w.seen.status.going_back
 
 
 def test_permission_to_go_back_reaches_the_hold_also_if_the_operator_is_killed():
