@@ -44,6 +44,11 @@ FOUND = (
         "deployment-loses-a-pod-that-nobody-has-seen",
         "Deployment 1 database Path: good set +0 kill-operator +4 scale-to-zero / 2",
     ),
+    found(
+        "first-pod-after-a-scale-to-zero-makes-its-image-stable",
+        "StatefulSet 3 database Image webhook: fails-once stopping +2 scale-to-zero +0 release"
+        " / 7053",
+    ),
     found("fix-of-a-named-version", "Deployment 1 database Path named: unconfigured / 1"),
     found(
         "restored-pod-keeps-the-undone-image",

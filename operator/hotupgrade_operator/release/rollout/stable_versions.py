@@ -114,8 +114,11 @@ def named(versions: list[StableVersion], name: str) -> StableVersion:
 
 def _own_image(wanted: Wanted) -> tuple[str, list[str]]:
     """Returns the image that every pod was created with and is ready with, and its digests. Both
-    are empty while the workload replaces pods."""
+    are empty while the workload replaces pods, and for an image whose rollout is held."""
     pods = [pod for pod in wanted.pods if not pod.is_ending]
+    hold = wanted.seen.workload.hold.record
+    if hold and any(pod.origin != hold.good_image for pod in pods):
+        return "", []  # it would skip its steps, only because the other pods are missing
     refs = {pod.agent.base.image if pod.agent and pod.ready else "" for pod in pods}
     if wanted.seen.workload.rolling or len(refs) != 1 or "" in refs:
         return "", []

@@ -102,6 +102,14 @@ def test_status_says_that_a_rollout_without_a_hold_has_no_gates():
     assert w.message("Ready").endswith("; no step or analysis stops this rolling update")
 
 
+@KINDS
+def test_image_is_not_stable_because_only_its_canary_is_left(kind):
+    w = paused(kind)
+    w.seen = replace(w.seen, pods=tuple(p for p in w.seen.pods if p.first_image == "app:2"))
+    w.reconcile()
+    assert [each.ref for each in w.seen.status.stable_images] == ["app:1"]
+
+
 def test_hold_lasts_while_no_pod_exists():
     w = paused("DaemonSet")
     w.seen = replace(w.seen, pods=())
