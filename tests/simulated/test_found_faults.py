@@ -168,6 +168,14 @@ FOUND = (
         "Deployment 1 database Image webhook steps restarts: fails-once failed +0.3 kill-operator"
         " +0.3 kill-agent / 4715 lose-answer 12 kill-after-write 33",
     ),
+    found(
+        "fix-of-a-pod-that-got-the-broken-image-without-the-webhook",
+        "StatefulSet 3 database Path steps: broken failed +0.6 kill-operator +0 scale-to-zero / 1",
+    ),
+    found(
+        "fix-of-a-migration-that-got-the-broken-image-without-the-webhook",
+        "StatefulSet 3 migration Image: broken failed +0.6 kill-operator +0.3 scale-down / 1641",
+    ),
 )
 
 
