@@ -86,6 +86,11 @@ FOUND = (
         "retry-rejected-by-the-failure-before",
         "StatefulSet 1 stateless Path: unconfigured before +0.6 undo / 7548 two-leaders 14",
     ),
+    found(
+        "retry-rejected-by-a-try-that-missed-its-rollback",
+        "Deployment 3 stateless Image quota webhook repositories: unconfigured done +0.3 evict"
+        " / 250 slow-agents 23",
+    ),
     found("fix-of-a-pod-that-never-starts", "Deployment 1 migration Path steps: broken"),
     found(
         "restore-without-the-pod",
