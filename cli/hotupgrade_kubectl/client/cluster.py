@@ -23,6 +23,7 @@ from hotupgrade_operator.for_plugin import objects
 from hotupgrade_operator.for_plugin.objects import NodeObject, Resource, Workload, resources
 
 T = TypeVar("T")
+LabelledObject = resources.LabelledObject
 
 REVIEWS = Resource("authorization.k8s.io", "v1", "selfsubjectaccessreviews")
 MOST_AT_ONCE = 10
@@ -186,6 +187,29 @@ class Cluster:
         what = f"list the pods in namespace {self.namespace}"
         selector = {"labelSelector": f"{LABEL_NAME}={name}"}
         return await self._all(what, resources.PODS.path(self.namespace), selector, Page[Pod])
+
+    async def pod_labels(self, name: str) -> dict[str, dict[str, str]]:
+        """All labels of the pods with the HotUpgrade's label, by pod."""
+        what = f"list the pods in namespace {self.namespace}"
+        path, selector = resources.PODS.path(self.namespace), f"{LABEL_NAME}={name}"
+        pods = await self._all(what, path, {"labelSelector": selector}, Page[LabelledObject])
+        return {pod.metadata.name: pod.metadata.labels for pod in pods}
+
+    async def namespace_labels(self) -> dict[str, str]:
+        what = f"read namespace {self.namespace}"
+        path = resources.NAMESPACES.path("", self.namespace)
+        return (await api_request.read(self.api, what, path, LabelledObject)).metadata.labels
+
+    async def serves(self, resource: Resource) -> bool:
+        """Whether the cluster may have the resource's group and version. Any user may ask that."""
+        path = resource.path().rpartition("/")[0]
+        try:
+            await api_request.get(self.api, f"look for {resource.plural}", path)
+        except NotFound:
+            return False
+        except Forbidden:  # a cluster can withhold this right, too
+            pass
+        return True
 
     async def objects(self, resource: Resource, everywhere: bool) -> list[dict[str, Any]]:
         """As they are stored."""

@@ -14,16 +14,21 @@ from rich.console import Console
 
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import LABEL_NAME, WorkloadRef
-from hotupgrade_kubectl.client.api_request import Conflict, NotFound, Refused
+from hotupgrade_kubectl.client.api_request import Conflict, NotFound
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.command_failed import CommandFailed
-from hotupgrade_kubectl.commands import autoscaler_check
-from hotupgrade_kubectl.commands.disable_check import release_problem, selector_problem
+from hotupgrade_kubectl.commands import autoscaler_check, selector_check
+from hotupgrade_kubectl.commands.disable_check import (
+    own_selector_problem,
+    release_problem,
+    selector_problem,
+    without_our_labels,
+)
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.objects.pod import Pod
 from hotupgrade_kubectl.output.console import confirms, show_line, show_whole_line
 from hotupgrade_operator.for_plugin import objects
-from hotupgrade_operator.for_plugin.objects import Object, Workload, resources
+from hotupgrade_operator.for_plugin.objects import Object, Workload
 
 POLL_SECONDS = 1.0
 TRIES = 5  # each new status of the workload is a conflict, too
@@ -42,13 +47,15 @@ class Disable:
 
 @dataclass(frozen=True)
 class _Enabled:
-    """What is left of `enable`. label: of the pod template. pods: those with such a label."""
+    """What is left of `enable`. label: of the pod template. pods: those with such a label.
+    unchecked: warnings about what the user may not read."""
 
     whole: Object
     workload: Workload
     label: str
     hot_upgrades: list[HotUpgrade]
     pods: list[Pod]
+    unchecked: tuple[str, ...]
 
     @property
     def names(self) -> set[str]:
@@ -69,7 +76,7 @@ async def disable(cluster: Cluster, console: Console, errors: Console, asked: Di
         return
     if found.label:
         show_line(console, _consequence(what, found.workload))
-    for line in await autoscaler_check.restorations(cluster, ref):
+    for line in (*found.unchecked, *await autoscaler_check.restorations(cluster, ref)):
         show_whole_line(console, line)
     if found.label and not asked.dry_run:
         if asked.asks and not _confirms(console):
@@ -99,30 +106,28 @@ async def _read_checked(cluster: Cluster, ref: WorkloadRef) -> _Enabled:
         listed = []
     own = [each for each in listed if each.spec.workload_ref == ref]
     pods = await _pods(cluster, ref, {label, *(each.name for each in own)} - {""})
-    why = ""
+    why, selections = "", selector_check.Selections()
     # Without the label, the rolling update has begun, and the status no longer says what serves.
     if label or workload.held:
         in_force = next((each for each in own if each.name == workload.hot_upgrade), None)
         why = release_problem(workload, in_force, pods)
     if label and not why:
-        why = selector_problem(whole, await _services(cluster), label)
+        why = own_selector_problem(whole)
+    if label and not why:
+        template, of_pods = workload.spec.template.metadata.labels, await cluster.pod_labels(label)
+        selections = await selector_check.read(cluster, without_our_labels(template))
+        # Controllers add labels to pods, such as the role of a database.
+        enabled = [template, *(of_pods[pod.name] for pod in pods if pod.name in of_pods)]
+        why = selector_problem(selections.found, label, enabled)
     if why:
         raise CannotDisable(ref, why)
-    return _Enabled(whole, workload, label, own, pods)
+    return _Enabled(whole, workload, label, own, pods, selections.unchecked)
 
 
 async def _pods(cluster: Cluster, ref: WorkloadRef, names: set[str]) -> list[Pod]:
     pods = [pod for name in sorted(names) for pod in await cluster.pods(name)]
     lasting = (pod for pod in pods if pod.state not in ("Terminating", "Succeeded", "Failed"))
     return [pod for pod in lasting if pod.is_of(ref)]
-
-
-async def _services(cluster: Cluster) -> list[Object]:
-    """Empty if the user may not list them."""
-    try:
-        return await cluster.objects(resources.SERVICES, everywhere=False)
-    except (NotFound, Refused):
-        return []
 
 
 def _consequence(what: str, workload: Workload) -> str:

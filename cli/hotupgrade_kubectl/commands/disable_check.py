@@ -1,8 +1,9 @@
-"""Pure: whether the rolling update of `disable` would bring the version that serves now."""
+"""Pure: whether the rolling update of `disable` would bring the version that serves now, in pods
+that other objects still select."""
 
 from collections.abc import Iterable, Sequence
 
-from hotupgrade_api.resource import LABEL_NAME, LABEL_REVISION
+from hotupgrade_api.resource import ANNOTATION_REQUEST, LABEL_NAME, LABEL_REVISION
 from hotupgrade_api.resource_status import Phase
 from hotupgrade_api.revision import restart_of
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
@@ -15,6 +16,7 @@ from hotupgrade_operator.for_plugin.objects import (
     data_version,
     follows_workload,
 )
+from hotupgrade_operator.for_plugin.selectors import Labels, Selection
 from hotupgrade_operator.for_plugin.statuses import ConditionType, Reason, revisions
 
 
@@ -43,11 +45,11 @@ def release_problem(workload: Workload, found: HotUpgrade | None, pods: Sequence
         )
     if found and (why := _other_image(workload, found)):
         return f"new pods would not get what serves now: {why}"
-    return ""
+    return _may_begin(found) if found else ""
 
 
-def selector_problem(workload: Object, services: Iterable[Object], name: str) -> str:
-    """Empty if nothing needs a label that only the pods of an enabled workload have."""
+def own_selector_problem(workload: Object) -> str:
+    """Empty if the label can be removed from the pod template."""
     selector = workload["spec"].get("selector") or {}
     keys = [each.get("key") for each in selector.get("matchExpressions") or []]
     if LABEL_NAME in (*(selector.get("matchLabels") or {}), *keys):
@@ -55,13 +57,48 @@ def selector_problem(workload: Object, services: Iterable[Object], name: str) ->
             f"its selector has the label {LABEL_NAME}, and cannot be changed: create the workload "
             "again without that label"
         )
-    for service in services:
-        meta, selects = service["metadata"], service.get("spec", {}).get("selector") or {}
-        lost = f"Service {meta['name']} would lose all pods, because it selects the label"
-        if selects.get(LABEL_NAME) == name:
-            return f"{lost} {LABEL_NAME}: first let it select another one"
-        if LABEL_REVISION in selects and (meta.get("labels") or {}).get(LABEL_NAME) == name:
-            return f"{lost} {LABEL_REVISION}: wait until the operator has restored it"
+    return ""
+
+
+def selector_problem(selections: Iterable[Selection], name: str, enabled: Sequence[Labels]) -> str:
+    """Empty if each selector treats the new pods as it treats pods with the `enabled` labels."""
+    for each in selections:
+        # Any revision counts: a route may send users to one that no pod has at the moment.
+        if each.used([LABEL_REVISION], enabled):
+            return (
+                f"{each.by} selects on the label {LABEL_REVISION}, which new pods lack: wait until "
+                "the operator has removed it there, or remove it yourself"
+            )
+        matches = each.selector.matches
+        differs = any(matches(pod) != matches(without_our_labels(pod)) for pod in enabled)
+        if differs or each.selector.match_labels.get(LABEL_NAME) == name:
+            return (
+                f"{each.by} selects on the label {LABEL_NAME}, which new pods lack: first let it "
+                "select another label, or delete it"
+            )
+    return ""
+
+
+def without_our_labels(labels: Labels) -> Labels:
+    return {key: value for key, value in labels.items() if key not in (LABEL_NAME, LABEL_REVISION)}
+
+
+def _may_begin(found: HotUpgrade) -> str:
+    """The operator could start a named version in the old pods during the rolling update. It may
+    migrate the data, on which the new pods then run the program of their image."""
+    if follows_workload(found.spec.artifact):
+        return ""
+    if found.open_request:
+        return (
+            f"the operator has not handled the request {found.open_request} yet: wait for that, or "
+            f"remove the annotation {ANNOTATION_REQUEST} of the HotUpgrade"
+        )
+    is_waiting = found.is_under_way and found.wanted != found.status.update_revision
+    if found.spec.artifact and (is_waiting or not found.is_observed):
+        return (
+            f"the operator may still begin the release of version {found.target}: wait for its "
+            "end, or remove spec.artifact from the HotUpgrade"
+        )
     return ""
 
 

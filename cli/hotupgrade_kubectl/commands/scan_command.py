@@ -33,7 +33,7 @@ IN_NAMESPACES = {
     "Service": objects.resources.SERVICES,
     "ServiceAccount": Resource("", "v1", "serviceaccounts"),
     "LimitRange": Resource("", "v1", "limitranges"),
-    "PodDisruptionBudget": Resource("policy", "v1", "poddisruptionbudgets"),
+    "PodDisruptionBudget": objects.resources.BUDGETS,
     "RoleBinding": Resource(RBAC, "v1", "rolebindings"),
     "Role": Resource(RBAC, "v1", "roles"),
     "Rollout": Resource("argoproj.io", "v1alpha1", "rollouts"),  # only to count them

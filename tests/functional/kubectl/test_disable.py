@@ -3,13 +3,15 @@
 import asyncio
 from dataclasses import dataclass, field
 
+import msgspec
 import pytest
 from aiohttp import web
 
 from hotupgrade_api.boot_config import BootConfig
-from hotupgrade_api.resource import LABEL_NAME, LABEL_REVISION
+from hotupgrade_api.resource import ANNOTATION_REQUEST, LABEL_NAME, LABEL_REVISION, Artifact
+from hotupgrade_api.revision import revision_of
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_kubectl.commands.disable_check import selector_problem
+from hotupgrade_operator.for_plugin.features import opening_policy
 from hotupgrade_operator.objects.records import data_version
 from hotupgrade_operator.objects.records.hold import ANNOTATION_STATE
 from tests.functional.kubectl.plugin import SPEC, Front
@@ -21,18 +23,35 @@ DISABLE = ("disable", "deployment/web", "--yes")
 FOLLOWS = {**SPEC, "artifact": {"source": {"oci": {}}}}
 HALTED = {"type": "Halted", "status": "True", "reason": "ProcessExited"}
 RESTORED = {"type": "Ready", "status": "False", "reason": "PodsNotReplaced", "message": "has web:2"}
+NAMED = revision_of(msgspec.convert(SPEC["artifact"], Artifact))
+SEEN = {"observedGeneration": 1, "stableRevision": "image"}
+REJECTED = {**SEEN, "rejectedRevision": NAMED, "rejectedGeneration": 1}
+APP, OURS, BOUND = {"app": "web"}, {LABEL_NAME: "web"}, {LABEL_REVISION: "a1"}
+ISTIO = "/apis/networking.istio.io/v1"
 
 
 @dataclass
 class Racing(Front):
-    """before_patch: coroutines that run between the plugin's checks and its next patch."""
+    """before_patch: coroutines that run between the plugin's checks and its next patch. lists:
+    objects by plural. is_confined: the user may list them only in the namespace."""
 
     before_patch: list = field(default_factory=list)
+    lists: dict = field(default_factory=dict)
+    is_confined: bool = False
 
     @web.middleware
     async def admit(self, request, handler):
         if request.method == "PATCH" and self.before_patch:
             await self.before_patch.pop()
+        if request.path == ISTIO:
+            return web.Response(status=200 if "destinationrules" in self.lists else 404)
+        plural, namespace = map(request.match_info.get, ("plural", "namespace"))
+        if plural in self.lists and plural not in self.failures:
+            if self.is_confined and not namespace:
+                return web.json_response({"message": "forbidden"}, status=403)
+            items = self.lists[plural]
+            found = [each for each in items if namespace in (None, each["metadata"]["namespace"])]
+            return web.json_response({"items": found})
         return await Front.admit(self, request, handler)
 
 
@@ -50,7 +69,11 @@ def workload(image="web:1", state="", **spec):
 
 async def enable(plugin, deployment=None, spec=FOLLOWS, revision="image", **status):
     hot_upgrade = {"metadata": {"name": "web"}, "spec": spec, "status": status}
-    pod = {"metadata": {"name": "web-a", "labels": {LABEL_NAME: "web", LABEL_REVISION: revision}}}
+    labels = {**APP, **OURS, LABEL_REVISION: revision, "role": "primary"}
+    pod = {"metadata": {"name": "web-a", "labels": labels}}
+    await plugin.server.put(
+        kind_of("namespaces"), "", {"metadata": {"name": "shop", "labels": {"team": "a"}}}
+    )
     await plugin.server.put(kind_of("hotupgrades"), "shop", hot_upgrade)
     await plugin.server.put(kind_of("deployments"), "shop", deployment or workload())
     await plugin.server.put(kind_of("pods"), "shop", pod)
@@ -132,29 +155,123 @@ async def test_dry_run_says_what_happens_and_how_to_restore_an_autoscaler(plugin
         ({"spec": SPEC, "conditions": [HALTED]}, "may have migrated the data"),
         ({"spec": SPEC, "revision": "a1", "stableVersion": "1.8"}, "not version 1.8"),
         ({"spec": SPEC, "dataRevision": "a1"}, "not version a1"),
+        ({"spec": SPEC}, "may still begin the release of version 1.8.2"),
+        ({"spec": SPEC, **SEEN}, "may still begin"),
+        ({"spec": SPEC, "stableRevision": NAMED}, "may still begin"),
         ({"conditions": [RESTORED]}, "would not get what serves now: has web:2"),
         ({"deployment": workload(selector={"matchLabels": {LABEL_NAME: "web"}})}, "its selector"),
     ],
 )
 async def test_it_refuses_if_new_pods_would_not_serve_the_same_version(plugin, front, state, why):
     await enable(plugin, **state)
-    for options in ((), ("--dry-run",)):
+    for options in (("--timeout=1",), ("--dry-run",)):
         refused = await plugin.run(*DISABLE, *options)
         assert (refused.code, refused.output, writes(front)) == (1, "", [])
         assert refused.error.startswith("kubectl hotupgrade: cannot disable deployment/web: ")
         assert why in refused.error
 
 
-@pytest.mark.parametrize(
-    ("selector", "is_refused"),
-    [({LABEL_NAME: "web"}, True), ({LABEL_REVISION: "a1"}, True), ({"app": "web"}, False)],
+@pytest.mark.parametrize("status", [REJECTED, {**SEEN, "stableRevision": NAMED}])
+async def test_named_version_that_is_over_counts_only_with_an_open_request(plugin, status):
+    await enable(plugin, spec=SPEC, **status)
+    assert (await plugin.run(*DISABLE, "--dry-run")).code == 0
+    stored = plugin.server.get("hotupgrades", "shop", "web")
+    asked = held_workloads.changed(stored, annotations={ANNOTATION_REQUEST: "retry/1"})
+    await plugin.server.put(kind_of("hotupgrades"), "shop", asked)
+    assert "has not handled the request retry/1" in (await plugin.run(*DISABLE, "--dry-run")).error
+
+
+def made(namespace="shop", labels=None, **spec):
+    return {"metadata": {"name": "it", "namespace": namespace, "labels": labels}, "spec": spec}
+
+
+def service(selector):
+    return {"services": [made(selector=selector)]}
+
+
+def budget(selector):
+    return {"poddisruptionbudgets": [made(selector=selector)]}
+
+
+def subset(labels, selector=APP):
+    rule = made(host="it", subsets=[{"name": "stable", "labels": labels}])
+    return {**service(selector), "destinationrules": [rule]}
+
+
+def policies(*found):
+    return {"networkpolicies": list(found)}
+
+
+def policy(selected, **more):
+    return made(podSelector={"matchLabels": selected}, **more)
+
+
+def label_is(operator):
+    return {"matchExpressions": [{"key": LABEL_NAME, "operator": operator}]}
+
+
+def admitting(team, port):
+    """A policy of another namespace, with the enabled pods as its peer."""
+    peer = {"namespaceSelector": {"matchLabels": {"team": team}}, "podSelector": label_is("Exists")}
+    return made("other", ingress=[{"from": [peer], "ports": [{"port": port}]}])
+
+
+OPENING = opening_policy("shop", "web")
+MANAGED = policy(
+    OURS, labels={**OURS, "app.kubernetes.io/managed-by": "hotupgrade"}, egress=[{"to": []}]
 )
-def test_service_must_not_lose_its_pods(selector, is_refused):
-    metadata = {"name": "front", "labels": {LABEL_NAME: "web"}}
-    why = selector_problem(
-        workload(), [{"metadata": metadata, "spec": {"selector": selector}}], "web"
-    )
-    assert why.startswith("Service front would lose all pods") == is_refused
+
+
+@pytest.mark.parametrize(
+    ("lists", "by", "label"),
+    [
+        (service(OURS), "Service it", LABEL_NAME),
+        (service({**OURS, "role": "replica"}), "Service it", LABEL_NAME),
+        (service({**BOUND, "role": "primary"}), "Service it", LABEL_REVISION),
+        (budget(label_is("Exists")), "PodDisruptionBudget it", LABEL_NAME),
+        (subset(BOUND), "DestinationRule it", LABEL_REVISION),
+        (policies(policy(OURS)), "NetworkPolicy it", LABEL_NAME),
+        (policies(policy({}), policy(OURS, ingress=[{}])), "NetworkPolicy it", LABEL_NAME),
+        (policies(made(podSelector=label_is("DoesNotExist"))), "NetworkPolicy it", LABEL_NAME),
+        (policies(admitting("a", 5432)), "NetworkPolicy other/it", LABEL_NAME),
+        (policies(OPENING), "NetworkPolicy hotupgrade-web", LABEL_NAME),
+    ],
+)
+async def test_it_refuses_if_a_selector_needs_our_labels(plugin, front, lists, by, label):
+    await enable(plugin)
+    front.lists = lists
+    refused = await plugin.run(*DISABLE, "--timeout=1")
+    assert (refused.code, writes(front)) == (1, [])
+    assert f"{by} selects on the label {label}" in refused.error
+
+
+@pytest.mark.parametrize(
+    "lists",
+    [
+        subset({}) | budget({"matchLabels": APP}) | policies(policy(APP), MANAGED, OPENING),
+        subset(BOUND, {"app": "api"}) | budget({"matchLabels": {LABEL_NAME: "api"}}),
+        policies(admitting("b", 5432), admitting("a", 9441), policy(OURS, namespace="other")),
+    ],
+)
+async def test_selectors_for_the_agent_or_for_other_pods_do_not_count(plugin, front, lists):
+    await enable(plugin)
+    front.lists = lists
+    done = await plugin.run(*DISABLE, "--dry-run")
+    assert (done.code, done.error, "Warn" in done.output) == (0, "", False)
+
+
+async def test_it_says_what_it_may_not_check(plugin, front):
+    await enable(plugin)
+    await plugin.server.delete(kind_of("pods"), "shop", "web-a")
+    front.failures, front.is_confined = {"services": 403, "destinationrules": 403}, True
+    front.lists = policies(policy(OURS))
+    assert "NetworkPolicy it selects" in (await plugin.run(*DISABLE, "--dry-run")).error
+    front.lists = policies()
+    done = await plugin.run(*DISABLE)
+    services, others = (line for line in done.output.splitlines() if line.startswith("Warn"))
+    assert services.startswith("Warn: not checked whether services")
+    assert others.startswith("Warn: not checked whether networkpolicies of other namespaces")
+    assert (done.code, left(plugin)) == (0, (False, False))
 
 
 @pytest.mark.parametrize("is_deleted", [False, True])

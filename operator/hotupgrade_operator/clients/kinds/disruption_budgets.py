@@ -10,9 +10,8 @@ from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.clients.expiring import Expiring
 from hotupgrade_operator.objects.kube.disruption_budget import Budget, BudgetObject
 from hotupgrade_operator.objects.kube.labels import LabelSelector
-from hotupgrade_operator.objects.kube.resource import ObjectKey, Resource
+from hotupgrade_operator.objects.kube.resource import BUDGETS, ObjectKey
 
-BUDGETS = Resource("policy", "v1", "poddisruptionbudgets")
 RESERVED_SECONDS = 15.0  # by then a budget's status shows the pod that went down
 
 

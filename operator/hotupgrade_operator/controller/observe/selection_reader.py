@@ -9,7 +9,6 @@ from hotupgrade_api.resource import WorkloadRef
 from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.api.list_watch import list_all
 from hotupgrade_operator.clients.api.object_client import ObjectClient, ObjectList, namespace_labels
-from hotupgrade_operator.clients.kinds.disruption_budgets import BUDGETS
 from hotupgrade_operator.features.network_policies.types import POLICIES
 from hotupgrade_operator.features.routes.istio.types import DESTINATION_RULES
 from hotupgrade_operator.objects.kube.label_selections import (
@@ -20,7 +19,13 @@ from hotupgrade_operator.objects.kube.label_selections import (
     Selection,
     Service,
 )
-from hotupgrade_operator.objects.kube.resource import SERVICES, ObjectName, Resource, workloads
+from hotupgrade_operator.objects.kube.resource import (
+    BUDGETS,
+    SERVICES,
+    ObjectName,
+    Resource,
+    workloads,
+)
 from hotupgrade_operator.objects.records.hold import HOLD_FIELDS
 
 T = TypeVar("T", bound=ObjectName)

@@ -42,6 +42,7 @@ def not_watching(_resource: Resource, _namespace: str) -> bool:
 
 
 HOT_UPGRADES = Resource(GROUP, API_VERSION, PLURAL)
+BUDGETS = Resource("policy", "v1", "poddisruptionbudgets")
 CLAIMS = Resource("", "v1", "persistentvolumeclaims")
 EVENTS = Resource("", "v1", "events")
 NAMESPACES = Resource("", "v1", "namespaces")
