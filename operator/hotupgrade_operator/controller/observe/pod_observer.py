@@ -18,6 +18,7 @@ from hotupgrade_operator.controller.observe.agent_poller import NOT_CALLED, Agen
 from hotupgrade_operator.objects.kube.pod_status import (
     has_outdated_gate,
     is_node_lost,
+    readiness_changed,
     ready_since,
     unready_since,
 )
@@ -118,6 +119,7 @@ def _without_agent(pod: Pod, writes: _Writes) -> PodObservation:
         ready=pod.ready,
         unready_since="" if pod.is_agent_newer(unready) else unready,
         ready_since=ready_since(pod.status.conditions),
+        readiness_changed=readiness_changed(pod.status.conditions),
         has_outdated_gate=has_outdated_gate(pod.status.conditions),
         probes_are_gated=pod.spec.probes_are_gated(record.container),
         has_readiness_gate=record.stop_first or pod.spec.has_readiness_gate(record.container),

@@ -127,6 +127,11 @@ def ready_since(conditions: Iterable[PodCondition]) -> str:
     return ready.since if ready else ""
 
 
+def readiness_changed(conditions: Iterable[PodCondition]) -> str:
+    """Returns when Ready last changed for any reason, in RFC 3339, or "" if that is not known."""
+    return next((each.since for each in conditions if each.type == "Ready"), "")
+
+
 def resize_problem(conditions: Iterable[PodCondition]) -> str:
     """Returns why the kubelet leaves a resize pending, or "" if none is. The reason Deferred may
     pass, but Infeasible does not."""

@@ -89,6 +89,7 @@ class PodObservation(msgspec.Struct, frozen=True):
     ready: bool = True
     unready_since: str = ""  # RFC 3339; empty also if the cause says nothing about the app
     ready_since: str = ""  # RFC 3339
+    readiness_changed: str = ""  # RFC 3339; whatever the cause
     has_outdated_gate: bool = False  # so `ready` does not show that its load balancer uses it
     probes_are_gated: bool = False  # the app has none that would fail while it is stopped first
     has_readiness_gate: bool = False  # its agent can make it unready

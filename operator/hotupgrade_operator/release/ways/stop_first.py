@@ -56,6 +56,9 @@ START_SECONDS = 120.0  # a pod that takes longer may never find a node
 # A load balancer drops an unready pod, and takes it back only after its own health checks. If the
 # next pod stopped before that, the load balancer could have none left.
 LOAD_BALANCER_SECONDS = 60
+# A restarted kubelet may report healthy pods as unready until their next probe. That takes up to
+# 10 s by default.
+BRIEFLY_UNREADY_SECONDS = 20
 NOT_BEGUN = (Standing.WAITING, Standing.OTHER, Standing.UNREACHABLE)
 BEFORE_START = (PodState.STAGED, PodState.STARTING, PodState.STOPPING, PodState.STOPPED)
 
@@ -138,7 +141,8 @@ def keeps_failed_version(wanted: Wanted, memory: Memory) -> bool:
         return True  # its claim outlasts a scale-down
     standings = find_rollback_standings(wanted, memory)
     untouched = sum(standing is Standing.DONE for _, standing in standings)
-    is_touched = untouched < (wanted.seen.workload.replicas or 1)
+    # Just after a scale-down, there are more pods than replicas.
+    is_touched = untouched < max(wanted.seen.workload.replicas or 1, len(standings))
     return is_touched or bool(created_with(wanted, memory.started))
 
 
@@ -304,7 +308,7 @@ def _one_by_one(wanted: Wanted, so_far: PlanSoFar, wave: int, now: datetime) -> 
             continue
         others = available - {pod.name}
         fits = not later_pods_wait and len(stopping) < wave and rules.spare(len(others)) >= 0
-        if fits or (wave and _may_stop_out_of_turn(wanted, memory, pod)):
+        if fits or (wave and _may_stop_out_of_turn(wanted, memory, pod, now)):
             available = others
             stopping.add(pod.name)
             chosen[pod.name] = Permit.WITHDRAW if _must_withdraw(pod, others) else Permit.START
@@ -371,13 +375,18 @@ def _is_available(wanted: Wanted, memory: Memory, pod: AssessedPod, now: datetim
     return dataclasses.replace(rules, min_ready_seconds=seconds).is_available(since, now)
 
 
-def _may_stop_out_of_turn(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
+def _may_stop_out_of_turn(wanted: Wanted, memory: Memory, pod: AssessedPod, now: datetime) -> bool:
     """An unready pod serves nobody, but a StatefulSet's may still vote. That one may stop only if
-    it was unready before this attempt, with a version that never became stable."""
+    it was unready before this attempt, with a version that never became stable. Another pod with
+    the stable version first gets time to recover, or a brief fault could stop all pods at once."""
+    if pod.ready:
+        return False
     is_unproven = pod.committed_revision != stable_target(memory, pod).revision
-    was_unready = is_before(pod.unready_since, memory.upgrade_started_at)
-    may_vote = wanted.delivery.rules.is_ordered and not (is_unproven and was_unready)
-    return not (pod.ready or may_vote)
+    if wanted.delivery.rules.is_ordered:
+        return is_unproven and is_before(pod.unready_since, memory.upgrade_started_at)
+    since = pod.readiness_changed
+    is_lasting = not since or seconds_since(since, now) >= BRIEFLY_UNREADY_SECONDS
+    return is_unproven or is_lasting or _has_permit(pod, Permit.WITHDRAW)
 
 
 def _must_withdraw(pod: AssessedPod, available: Collection[str]) -> bool:

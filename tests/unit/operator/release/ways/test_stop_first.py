@@ -17,6 +17,7 @@ from hotupgrade_operator.controller.act.agent_commands import upgrade_command
 from hotupgrade_operator.features.reporting.notice import Notice
 from hotupgrade_operator.objects.kube.pod_template import Hook, Lifecycle, WorkloadSpec
 from hotupgrade_operator.objects.kube.termination import Termination
+from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.release.model.actions import SetPermit
 from tests.worlds.examples import SECOND, template_of
 from tests.worlds.followed_image import FOLLOWS
@@ -81,6 +82,16 @@ def test_no_pod_stops_while_another_member_is_missing():
     w.seen = replace(w.seen, pods=w.seen.pods[1:])
     run(w, 10)
     assert (w.stopped, [pod.ready for pod in w.seen.pods]) == ([], [True, True])
+
+
+@pytest.mark.parametrize(("seconds", "permits"), [(10, 0), (20, 3)])
+def test_unready_pods_get_time_to_recover_before_they_stop_out_of_turn(seconds, permits):
+    w = stopping(GOOD, 3, "Deployment", ONE_DOWN)
+    w.reconcile()
+    for pod in w.seen.pods:
+        w.put(msgspec.structs.replace(pod, ready=False, readiness_changed=format_time(w.now)))
+    w.wait(seconds)
+    assert sum(isinstance(each, SetPermit) for each in w.reconcile().actions) == permits
 
 
 @pytest.mark.parametrize("steps", [[], [Step(set_pods=1)]])
@@ -183,6 +194,14 @@ def test_failed_version_stays_with_a_lasting_volume(how):
     assert (w.seen.status.ready_pods, w.seen.status.started.revision) == (3, "")
     assert w.condition("Halted") == ("False", "NotHalted")
     assert [each.result for each in w.seen.status.upgrades] == ["Stable", "Rejected", "Stable"]
+
+
+def test_failed_version_stays_while_a_scale_down_has_not_removed_its_pod_yet():
+    w = stopping(BAD, top=CLAIMS)
+    run(w, 20)
+    w.change_workload(replicas=2)
+    w.reconcile()
+    assert (w.condition("Halted")[0], w.seen.status.started.pods) == ("True", ["web-2"])
 
 
 @pytest.mark.parametrize("top", [CLAIMS, None])
