@@ -155,7 +155,7 @@ FOUND = (
     ),
     found(
         "pod-of-a-restart-is-restored-without-the-webhook",
-        "Deployment 2 stateless Path restarts: good done +0 edit;"
+        "Deployment 2 stateless Image restarts: good done +0 edit;"
         " good done +0 kill-operator +0 restore / 1",
     ),
     found(
@@ -167,6 +167,11 @@ FOUND = (
         "restored-pod-keeps-the-label-of-a-named-version",
         "Deployment 1 stateless Path webhook named: good; good stopping +1 restore +2 reboot"
         " / 1842",
+    ),
+    found(
+        "restored-pod-crashes-with-the-image-before-the-fix",
+        "Deployment 1 migration Image repositories: unconfigured stopping +0 release +0 restore"
+        " / 1",
     ),
     found(
         "pod-of-a-trial-stays-after-a-kill",

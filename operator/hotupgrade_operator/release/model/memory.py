@@ -48,7 +48,7 @@ class Memory(RememberedStatus, frozen=True, kw_only=True):
 
     @classmethod
     def of(cls, status: HotUpgradeStatus) -> Self:
-        records = status.upgrades
+        records = _with_started_image(status)
         stable = [each.image for each in records if each.result == Result.STABLE]
         recent = takewhile(lambda each: each.result != Result.STABLE, reversed(records))
         return cls(
@@ -102,6 +102,17 @@ def records_of(status: HotUpgradeStatus) -> list[UpgradeRecord]:
         )
         for number, entry in enumerate(status.history, 1)
     ]
+
+
+def _with_started_image(status: HotUpgradeStatus) -> list[UpgradeRecord]:
+    """A restore drops status.upgrades, and recovers only the version that may have changed data. A
+    restored pod may crash with its image, and nothing would replace that pod for the next one."""
+    records, image = status.upgrades, status.started.image
+    if not image or any(each.image == image for each in records):
+        return records
+    at = max((n for n, each in enumerate(records, 1) if each.result == Result.STABLE), default=0)
+    lost = UpgradeRecord(number=0, image=image, result=Result.SUPERSEDED.value)
+    return [*records[:at], lost, *records[at:]]
 
 
 def _remembered(source: RememberedStatus) -> dict[str, Any]:

@@ -32,6 +32,7 @@ from hotupgrade_operator.release.model.actions import ReplacePods
 from hotupgrade_operator.release.model.condition import DECIDED
 from hotupgrade_operator.release.model.history import without_rejection
 from hotupgrade_operator.release.model.memory import Memory
+from hotupgrade_operator.release.model.origin import is_other_release
 from hotupgrade_operator.release.model.revisions import entry
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
 
@@ -185,7 +186,11 @@ def _has_started(memory: Memory, pod: AssessedPod) -> bool:
     if started.pods or not started.revision:
         return pod.name in started.pods
     tried = memory.unproven_images - {started.replaces}
-    return pod.is_down or pod.committed_revision == started.revision or pod.origin in tried
+    if pod.is_down or pod.committed_revision == started.revision or pod.origin in tried:
+        return True
+    # After a restore, only the pod knows the image of an earlier release that has failed.
+    runs_own = program_of(pod.committed_revision) in ("", IMAGE_REVISION) and not pod.running_image
+    return runs_own and is_other_release(started.replaces, pod.origin)
 
 
 def _is_fresh(wanted: Wanted, pod: AssessedPod) -> bool:

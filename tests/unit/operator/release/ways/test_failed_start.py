@@ -364,3 +364,32 @@ def test_undo_waits_until_the_kubelet_calls_a_stopped_pod_ready():
     assert (w.find("web-2").is_down, w.find("web-2").recovery, w.releases) == (False, None, [True])
     run(w, 5)
     assert w.releases == [True, True]
+
+
+@pytest.mark.parametrize(
+    ("failed", "own", "replaced"),
+    [
+        ("app:2", "app:2", 1),
+        ("other/app:1", "other/app:1", 1),
+        ("app:2", "app:1.5", 1),  # it failed before the last one
+        ("app:2", "app:1", 0),
+        ("app:2", "mirror/app:1", 0),
+    ],
+)
+def test_fix_replaces_a_restored_pod_that_crashes_with_a_failed_image(failed, own, replaced):
+    handoff = replace(NEVER, go_back=GoBack.NEVER)
+    w = failing(1, pods=1, image=failed, kind="Deployment", top=RECREATE, handoff=handoff)
+    w.set_image("app:3")
+    restored = replace(
+        w.find("web-0"),
+        first_image=own,
+        running_image="",
+        revision_label="image",
+        started=False,
+        agent=None,
+        **CRASHES,
+    )
+    w.lose_status(uid="restored", pods=(restored,))
+    for _ in range(3):
+        w.reconcile()
+    assert w.created_pods == replaced
