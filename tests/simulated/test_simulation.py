@@ -83,6 +83,13 @@ def test_nothing_is_created_in_a_deleted_namespace():
         loop.run_until_complete(server.create(USER, "services", "gone", service("web")))
 
 
+def test_no_pod_is_created_with_ephemeral_containers():
+    spec = {"containers": [{"name": "web"}], "ephemeralContainers": [{"name": "debug"}]}
+    pod = {"metadata": {"name": "web"}, "spec": spec}
+    with closing(SimulatedLoop()) as loop, pytest.raises(Refusal, match="cannot be set on create"):
+        loop.run_until_complete(ApiServer(Timing(0)).create(USER, "pods", "default", pod))
+
+
 def test_pod_that_would_miss_its_named_version_is_created_later():
     story = "Deployment 1 database Path named: good done +0 kill-operator +0 evict"
     played = simulate(Story.parse(story)).played

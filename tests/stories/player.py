@@ -16,7 +16,7 @@ from tests.e2e.pod import Pod
 from tests.stories.judge import Answer, Answers, Check, Entry, Faults, Goal, Observed, faults
 from tests.stories.stage import Site, Stage
 from tests.stories.story import Event, Flaw, Kind, Moment, Release, Story, Trait
-from tests.worlds.velero import RESTORE_WEBHOOK, from_backup
+from tests.worlds.velero import HAS_EPHEMERAL, RESTORE_WEBHOOK, from_backup, modified
 
 T = TypeVar("T")
 
@@ -259,12 +259,25 @@ class Player:
                 try:
                     self.site.create(each)
                 except (AssertionError, ApiUnreachable) as error:
-                    if RESTORE_WEBHOOK not in str(error):
+                    if HAS_EPHEMERAL in str(error):  # no webhook has answered
+                        self._restore_with_modifier(each)
+                    elif RESTORE_WEBHOOK not in str(error):
                         raise
         for pod in self.site.list("pod"):
             named = named_version(pod)
             if named and named.revision != record_of(pod).revision:
                 self._replace_unprepared(pod["metadata"]["name"])
+
+    def _restore_with_modifier(self, pod: Object) -> None:
+        """If the modifier gives the pod another image, the person must replace it (docs/backup.md).
+        They leave such a pod to its workload at once."""
+        name, changed = pod["metadata"]["name"], modified(pod)
+        pairs = zip(pod["spec"]["containers"], changed["spec"]["containers"], strict=True)
+        if all(old["image"].startswith(new["image"]) for old, new in pairs):  # a digest may follow
+            self._note(f"a person restores {name} with the modifier")
+            self.site.create(changed)
+        else:
+            self._note(f"{name} is not restored")
 
     def _replace_unprepared(self, name: str) -> None:
         """The pod was restored while no webhook answered. Its boot asks a person to delete it."""

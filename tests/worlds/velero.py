@@ -10,6 +10,7 @@ import yaml
 
 MODIFIERS = Path(__file__).parents[2] / "deploy/velero/resource-modifiers.yaml"
 RESTORE_WEBHOOK = "restore.hotupgrade.io"  # Velero reports its error, and goes on
+HAS_EPHEMERAL = "spec.ephemeralContainers: Forbidden: cannot be set on create"
 
 
 def from_backup(saved):

@@ -12,6 +12,7 @@ from hotupgrade_demo.object_store import Change, ObjectStore, merge
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from tests.simulation.kubernetes.admission import WORKLOADS, Admission, Refusal, Write
 from tests.simulation.timing import Delay
+from tests.worlds.velero import HAS_EPHEMERAL
 
 MORE_KINDS = (
     Kind("v1", "nodes", "Node", namespaced=False),
@@ -69,6 +70,8 @@ class ApiServer(ObjectStore):
                 self.timing.dice.choices(NAME_LETTERS, k=5)
             )
         if plural == "pods":
+            if body["spec"].get("ephemeralContainers"):
+                raise Refusal(422, f'Pod "{meta["name"]}" is invalid: {HAS_EPHEMERAL}')
             self.admission.check_quota(namespace, meta["name"])
             body["status"] = {"phase": "Pending"}
         if self.get(plural, namespace, meta["name"]):
