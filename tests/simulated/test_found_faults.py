@@ -77,6 +77,11 @@ FOUND = (
         "DaemonSet 3 stateless Image webhook restarts: good starting +0 evict;"
         " fails-once starting +0 undo / 6694 two-leaders 51 miss-webhook 34 two-leaders 9",
     ),
+    found(
+        "briefly-unready-pod-stops-out-of-turn",
+        "Deployment 4 stateless Path quota stop-first digests: broken starting +0 kill-kubelet"
+        " +0 reboot / 7666 stale-watches 40 false-error 12 false-error 1",
+    ),
     found("replaced-twice", "StatefulSet 1 migration Path steps: good", is_cheap=True),
     found(
         "failure-of-the-named-version-before",
