@@ -98,10 +98,14 @@ def test_pod_that_would_miss_its_named_version_is_created_later():
 
 
 def test_pod_that_is_created_for_a_deleted_hot_upgrade_is_collected():
-    text = "DaemonSet 1 stateless Image: good set +0.6 reboot +0 delete-hotupgrade / 7172"
-    played = simulate(Story.parse(text)).played
-    assert "garbage-collector: " in played.log.partition("HotUpgrade ledger is gone")[2]
-    assert played.faults == {}
+    server = ApiServer(Timing(0))
+    gone = {"kind": "HotUpgrade", "name": "web", "uid": "gone", "controller": True}
+    with closing(SimulatedLoop()) as loop:
+        for name, owners in (("owned", [gone]), ("alone", [])):
+            metadata = {"name": name, "ownerReferences": owners}
+            pod = {"metadata": metadata, "spec": {"containers": [{"name": "web"}]}}
+            loop.run_until_complete(server.create(USER, "pods", "default", pod))
+    assert [pod["metadata"]["name"] for pod in server.all("pods", "default")] == ["alone"]
 
 
 def test_plain_kubernetes_replaces_every_pod():

@@ -172,7 +172,9 @@ async def _until_replaced(
 
 async def _awaited(cluster: Cluster, ref: WorkloadRef, names: set[str]) -> str:
     """Empty when the rolling update has ended. Raises CannotDisable if it never will."""
-    workload, left = await cluster.read_workload(ref), len(await _pods(cluster, ref, names))
+    # The pods come first. Otherwise the last one could still count as ready, and then as replaced.
+    left = len(await _pods(cluster, ref, names))
+    workload = await cluster.read_workload(ref)
     if LABEL_NAME in workload.spec.template.metadata.labels:
         who = workload.owner or "a tool such as Argo CD or Flux"
         raise CannotDisable(ref, f"{who} has set the label {LABEL_NAME} again: remove it there")

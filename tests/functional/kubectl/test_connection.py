@@ -92,7 +92,7 @@ async def test_login_plugin_is_heard_and_runs_again_when_its_token_expires(
     assert answer.code == 0, answer.error
     assert "enter ABCD" in capfd.readouterr().err
     asked = login.with_name("login.asked").read_text().splitlines()
-    assert len(asked) == 2  # at the start, and for the request
+    assert len(asked) == 3  # at the start, for the HotUpgrades, and for their workloads
     assert json.loads(asked[0])["spec"]["cluster"]["server"] in text
 
 
