@@ -141,9 +141,12 @@ def keeps_failed_version(wanted: Wanted, memory: Memory) -> bool:
         return True  # its claim outlasts a scale-down
     standings = find_rollback_standings(wanted, memory)
     untouched = sum(standing is Standing.DONE for _, standing in standings)
-    # Just after a scale-down, there are more pods than replicas.
-    is_touched = untouched < max(wanted.seen.workload.replicas or 1, len(standings))
-    return is_touched or bool(created_with(wanted, memory.started))
+    counted = wanted.seen.workload.replicas or 1
+    if wanted.delivery.rules.is_ordered:
+        # Just after a scale-down, a StatefulSet has more pods than replicas, each with its claim.
+        # Another workload's extra pod is a surge, whose failure must not prevent a rollback.
+        counted = max(counted, len(standings))
+    return untouched < counted or bool(created_with(wanted, memory.started))
 
 
 def created_with(wanted: Wanted, version: StartedVersion) -> set[str]:
