@@ -11,6 +11,7 @@ from functools import lru_cache
 
 import msgspec
 
+from hotupgrade_api.pod_layout import API_TOKEN_DIR
 from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_kubectl.lint.document import Document, Index
 from hotupgrade_operator.for_plugin.manifests import BY_PORT, KUBERNETES
@@ -19,7 +20,6 @@ from hotupgrade_operator.for_plugin.objects import Container, Template, label_se
 RBAC = "rbac.authorization.k8s.io"
 ACCOUNT_USER = "system:serviceaccount:"  # then NAMESPACE:NAME
 DEFAULT_ACCOUNT = "default"
-TOKEN_PATH = "/var/run/secrets/kubernetes.io/serviceaccount"  # noqa: S105  (no secret)
 POLICY_ROLES = "system:openshift:scc:"  # they admit a pod, and allow no request
 # A proxy beside the app needs only these, to check its callers.
 REVIEWS, REVIEW_ROLE = {"tokenreviews", "subjectaccessreviews"}, "system:auth-delegator"
@@ -113,7 +113,7 @@ def _has_token(template: Template, app: Container, namespace: str, index: Index)
         account = index.find("", "ServiceAccount", namespace, account_of(template))
         is_mounted = not account or account.value.get("automountServiceAccountToken") is not False
     return is_mounted or any(
-        each.mount_path.rstrip("/") == TOKEN_PATH for each in app.volume_mounts
+        each.mount_path.rstrip("/") == API_TOKEN_DIR for each in app.volume_mounts
     )
 
 
