@@ -7,7 +7,7 @@ import random
 import sys
 import time
 from collections import Counter
-from multiprocessing import Pool
+from multiprocessing import get_context
 from pathlib import Path
 
 from tests.simulation.search import at_each_write, judged, shrunk
@@ -59,7 +59,9 @@ def main():
     lines = dict.fromkeys(stories, "")  # in the order of the stories, whichever ends first
     gc.freeze()  # otherwise each collection would look at all imported modules
     gc.set_threshold(20_000)
-    with Path(os.environ.get("DIGESTS") or os.devnull).open("w") as digests, Pool(jobs) as pool:
+    # A process that is not forked cannot import `play`, and the pool would wait for it without end.
+    pool = get_context("fork").Pool(jobs)
+    with Path(os.environ.get("DIGESTS") or os.devnull).open("w") as digests, pool:
         for name, verdict, digest, text in pool.imap_unordered(play, stories.items()):
             verdicts[verdict] += 1
             lines[name] = f"{name} {digest} {verdict}\n"
