@@ -18,7 +18,7 @@ from hotupgrade_operator.objects.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.objects.kube.field_names import changed_fields
 from hotupgrade_operator.objects.kube.pod_template import app_container
 from hotupgrade_operator.objects.kube.resource import Object
-from hotupgrade_operator.objects.records.hold import is_labelled
+from hotupgrade_operator.objects.records.hold import hold_record, is_labelled
 from hotupgrade_operator.objects.records.replica_set_templates import has_template
 from hotupgrade_operator.objects.records.revision_labels import generations_behind, pods_with
 from hotupgrade_operator.objects.template_image import plain_template
@@ -88,6 +88,9 @@ class RolloutWebhook:
         if not name:  # the user removed it: every pod is replaced
             return hold(before, workload, hot_upgrade="", container="")
         resource = await self._cluster.hot_upgrades.read((request.namespace, name))
+        if resource is None and (record := hold_record(before)):
+            # The rollout must not count as complete before the operator has ended the hold.
+            return hold(before, workload, name, record.container)
         spec = resource.read_spec() if resource else None
         if resource is None or spec is None or not _follows(spec, workload):
             return workload

@@ -202,7 +202,7 @@ class HeldRollout:
     async def _release(self, workload: Object, token: str = "") -> None:
         field = HOLD_FIELDS[self._kind]
         spec = field.spec(field.free) if holds.is_held_by_field(workload) else {}
-        if token:
+        if token and holds.is_labelled(workload):  # a repeated call must not roll the pods again
             spec["template"] = {"metadata": {"annotations": {ANNOTATION_ROLLED: token}}}
         await self._patch(workload, holds.metadata_patch("", FREE), spec)
 

@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Iterator, Set
 from contextlib import contextmanager
 
+from hotupgrade_api import clock
 from hotupgrade_api.agent_messages import AgentStatus
 from hotupgrade_operator.clients.agents.client import Agents
 from hotupgrade_operator.clients.certs.rotation import CertificateRotation
@@ -176,7 +177,10 @@ class Executor:
                 await self._orphans.delete_stopped(
                     self._cluster.held_rollouts[kind], (namespace, name), workload
                 )
-            await self._cluster.held_rollouts[kind].release(namespace, workload)
+            # Pods may have got the release hot. Without a token, the controller would keep them if
+            # the release is undone, because they were created with that template.
+            token = f"deleted.{clock.unix_seconds():.0f}"
+            await self._cluster.held_rollouts[kind].release(namespace, workload, token)
         for pod in self._pods.pods_of(namespace, name):
             if is_detached(pod.metadata.labels):
                 await self._workload_actions.attach(pod.key, pod.metadata.uid, pod.metadata.labels)
