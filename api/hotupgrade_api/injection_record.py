@@ -30,6 +30,9 @@ class InjectionRecord(Wire, frozen=True, kw_only=True):
     not_member: the pod was refused, and is certainly none of the workload's serving pods.
     without_owner: the webhook could not ask the workload which named version has the data.
 
+    is_restored_release: the pod was restored with an image that it had got hot, and nothing has
+    renamed its images. So `image` is the name in one of the workload's templates.
+
     secrets: the names of the mounted Secrets of artifacts.
 
     restart: the pod has the configuration of every restart up to this number. restart_on: the kinds
@@ -51,6 +54,7 @@ class InjectionRecord(Wire, frozen=True, kw_only=True):
 
     container: str = ""
     image: str = ""
+    is_restored_release: bool = False
     revision: str = "image"  # what a new pod starts with
     refused: str = ""
     lacks: str = ""

@@ -52,6 +52,7 @@ def _with_image(pod: Object, image: str) -> Object:
     app = next((each for each in spec["containers"] if each["name"] == record.container), None)
     if app is None:
         return pod
+    is_release = _repository(app["image"]) in (_repository(record.image), _repository(image))
     names = notes.get(running_image.INIT, "").split(",")
     for each in (app, *(c for c in spec.get("initContainers") or [] if c["name"] in names)):
         each["image"] = _from_same_place(image, record.image, each["image"])
@@ -59,7 +60,8 @@ def _with_image(pod: Object, image: str) -> Object:
     notes = {name: text for name, text in notes.items() if name not in running_image.ALL}
     if record.twin:
         notes[ANNOTATION_APP] = twin_container.FIRST_IMAGE
-    return with_record({**pod, "spec": spec}, msgspec.structs.replace(record, image=image), notes)
+    record = msgspec.structs.replace(record, image=image, is_restored_release=is_release)
+    return with_record({**pod, "spec": spec}, record, notes)
 
 
 def named_version(pod: Object) -> BootConfig | None:
@@ -88,8 +90,12 @@ def trusting(pod: Object, ca_bundle: str) -> Object:
 
 def _from_same_place(image: str, first: str, present: str) -> str:
     """Keeps a mirror that the restore or a webhook has put in place of the first repository."""
-    own, named, used = (TAG.sub("", each.partition("@")[0]) for each in (image, first, present))
+    own, named, used = map(_repository, (image, first, present))
     return used + image.removeprefix(own) if own == named else image
+
+
+def _repository(image: str) -> str:
+    return TAG.sub("", image.partition("@")[0])
 
 
 def _set_variable(container: Object, name: str, value: str) -> None:

@@ -8,7 +8,7 @@ end a halt, and stop the last healthy replica.
 A pod with an agent counts as upgraded only by the exact name: `runs_its_image` in standing.py.
 """
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from itertools import takewhile
 
 from hotupgrade_api.image_copy import image_digest
@@ -39,7 +39,7 @@ def origin(seen: Observation, pod: PodObservation, own: str) -> str:
     return max(choice, key=lambda name: _likeness(name, own), default=own)
 
 
-def other_images(seen: Observation, pods: Iterable[PodObservation], name: str) -> frozenset[str]:
+def other_images(seen: Observation, pods: Sequence[PodObservation], name: str) -> frozenset[str]:
     """Returns the first images of these pods that a template with this name certainly does not
     give. A webhook may change the name, so that a new pod would get the same image again. Without a
     dry run, only a pod with the template's image shows that none does."""
@@ -48,7 +48,9 @@ def other_images(seen: Observation, pods: Iterable[PodObservation], name: str) -
         return frozenset()
     if seen.digests_are_of_one_platform:
         digests = dict.fromkeys(digests, "")
-    releases = seen.memory.released_images
+    # A restore drops the releases in the status.
+    restored = {pod.first_image for pod in pods if pod.record.is_restored_release}
+    releases = seen.memory.released_images | restored
     others = frozenset(own for own in digests if _is_other(name, own, digests, releases))
     if fresh := seen.admission.image:
         return frozenset(own for own in others if _is_other(fresh, own, digests, releases))
