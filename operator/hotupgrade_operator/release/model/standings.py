@@ -33,7 +33,8 @@ def find_standings(
         return found
     # A pod that booted the stable revision is done, ready or not. One that an undone release has
     # stopped must serve again first, or the undo would succeed while that pod is down.
-    is_undone = wanted.release is Release.UNDO
+    is_named = wanted.release is Release.NAMED
+    is_undone = wanted.release is Release.UNDO or (is_named and memory.has_open_release)
 
     def is_done(pod: AssessedPod) -> bool:
         return not (is_undone and _may_be_unready_by_release(memory, pod))
