@@ -4,6 +4,7 @@ from collections.abc import Iterator
 
 from hotupgrade_api import init_run
 from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.ways.stop_first import pods_that_miss_fix
 
 
 def with_cause(wanted: Wanted, message: str) -> str:
@@ -15,6 +16,8 @@ def with_cause(wanted: Wanted, message: str) -> str:
 def _causes(wanted: Wanted) -> Iterator[str]:
     """The causes that can last longest come first."""
     seen, live = wanted.seen, [pod for pod in wanted.pods if pod.is_live]
+    for name in sorted(pods_that_miss_fix(wanted, wanted.memory, wanted.target)):
+        yield f"{name} crashes with an earlier version: delete it, so that it gets this one"
     inspections = [each for each in seen.inspection_pods if not each.has_ended]
     for each in sorted(inspections, key=lambda each: bool(each.spec.node_name)):
         yield f"pod {each.metadata.name}, which inspects {each.question.ref}, {each.activity}"

@@ -177,7 +177,18 @@ def started(wanted: Wanted, so_far: PlanSoFar) -> StartedVersion:
     names = _pods_that_stop(
         a for a in so_far.actions if not isinstance(a, SetPermit) or a.revision == target.revision
     )
-    return _with_pods(wanted, before, target, names | _pods_that_start(wanted, memory, target))
+    names |= _pods_that_start(wanted, memory, target) | pods_that_miss_fix(wanted, memory, target)
+    return _with_pods(wanted, before, target, names)
+
+
+def pods_that_miss_fix(wanted: Wanted, memory: Memory, target: Target) -> set[str]:
+    """Names a StatefulSet's pods that crash with an unproven named version before the target. No
+    command may reach their launcher, and all other pods wait for them. So their successors must
+    start the target, as they would have a newer template without hotupgrade."""
+    if target.image or target.artifact is None or memory.update_revision != target.revision:
+        return set()
+    has_other = (pod for pod in wanted.pods if pod.committed_revision != target.revision)
+    return {p.name for p in has_other if p.keeps_crashing and p.name in memory.started.pods}
 
 
 def with_unnoted_start(wanted: Wanted, memory: Memory) -> Memory:
