@@ -191,6 +191,30 @@ FOUND = (
         "fix-of-a-migration-that-got-the-broken-image-without-the-webhook",
         "StatefulSet 3 migration Image: broken failed +0.6 kill-operator +0.3 scale-down / 1641",
     ),
+    found(
+        "restored-pod-keeps-an-undone-image-of-another-repository",
+        "DaemonSet 1 stateless Image quota webhook repositories: slow serving +0.3 undo +0"
+        " lose-sandbox +0 restore / 6635 kill-before-write 1",
+    ),
+    found(
+        "undo-after-the-hot-upgrade-is-deleted",
+        "StatefulSet 3 stateless Image: good serving +4 delete-hotupgrade +0 undo / 1",
+    ),
+    found(
+        "undo-succeeds-before-the-hold-of-a-deleted-hot-upgrade-ends",
+        "Deployment 2 stateless Image quota webhook steps: slow serving +0.3 delete-hotupgrade"
+        " +0 undo / 8336 kill-before-write 17",
+    ),
+    found(
+        "undo-of-a-named-version-succeeds-while-a-pod-is-unready",
+        "DaemonSet 3 stateless Path webhook steps named: good set +0 edit; slow serving +0"
+        " undo / 171 miss-webhook 21",
+    ),
+    found(
+        "successor-of-a-crashing-pod-lacks-the-named-fix",
+        "StatefulSet 4 database Path quota steps named repositories: broken failed +0.3 edit"
+        " +0 restore / 259 kill-before-write 43",
+    ),
 )
 
 

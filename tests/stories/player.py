@@ -6,9 +6,10 @@ from dataclasses import dataclass, replace
 from typing import TypeVar
 
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
-from hotupgrade_api.resource import ANNOTATION_REQUEST, LABEL_HELD
+from hotupgrade_api.resource import ANNOTATION_REQUEST, IMAGE_REVISION, LABEL_HELD
 from hotupgrade_operator.admission.injection.restored_pod import named_version
 from hotupgrade_operator.objects.records.injection_record import record_of
+from hotupgrade_operator.release.rollout.rejection import TURNED_UNREADY
 from tests.cluster.api import ApiUnreachable
 from tests.e2e.cluster import WAIT_SECONDS, Object
 from tests.e2e.ledger import MIGRATION, NAME, container_change, hot_upgrade, workload
@@ -235,12 +236,18 @@ class Player:
             for raw in () if is_held else self.site.list("pod"):
                 pod, revision = Pod.of(raw), raw["metadata"]["labels"]["controller-revision-hash"]
                 is_stuck = (pod.restarts or is_halted) and not (pod.ready or pod.terminating)
-                if is_stuck and revision != status["updateRevision"]:
+                if is_stuck and (revision != status["updateRevision"] or self._lacks_fix(raw)):
                     self._note(f"a person deletes {pod.name}")
                     self.site.evict(pod.name)
             return self.goal.is_met(self.site.answers())
 
         self._wait(is_fixed, self._patience())
+
+    def _lacks_fix(self, pod: Object) -> bool:
+        """Whether it was created with a failed named version, and its successor would not be."""
+        started = self._status().get("started", {}).get("revision", "")
+        own = record_of(pod).revision
+        return own != IMAGE_REVISION and started not in ("", own, Pod.of(pod).revision)
 
     def _restore(self) -> None:
         """Backs the namespace up, and restores it as another. The volumes are copied first, so that
@@ -395,12 +402,22 @@ class Player:
         first = replace(first, events=events)
         if first.exit_status == 0 or now() < deadline:  # a timeout claims nothing
             self._checks.append(first)
+        if Event.KILL_KUBELET in events and self._was_rejected_as_unready():
+            self._note("a person asks to retry after the kubelet's restart")
+            self._retry(f"retry/kubelet-{len(self._checks)}")
+            deadline = now() + self._patience()
         answers = self._wait(self._final_answers, deadline - now())
         if answers and first.exit_status == 0:  # saves a start of the command
             last = replace(first, answers=answers)
         else:
             last = self._check(LAST_CHECK_SECONDS)
         self._checks.append(replace(last, is_final=True))
+
+    def _was_rejected_as_unready(self) -> bool:
+        """Up to Kubernetes 1.34, a kubelet that starts reports every pod as unready. Nothing tells
+        that from a failed probe, so a version without data is rolled back in its window."""
+        ready = (each for each in self._status().get("conditions", ()) if each["type"] == "Ready")
+        return not self._shape.has_data and any(TURNED_UNREADY in e["message"] for e in ready)
 
     def _final_answers(self) -> Answers | None:
         answers = self.site.answers()

@@ -29,6 +29,8 @@ from hotupgrade_operator.release.ways import failed_start
 from hotupgrade_operator.release.ways.hot import HOT_WAYS
 from hotupgrade_operator.release.ways.rolling import token_of
 
+TURNED_UNREADY = "the pod turned unready after the new process got its users"
+
 
 @dataclass(frozen=True)
 class Rejection:
@@ -50,8 +52,8 @@ def find_rejection(
         # Where no pod goes back, there is no hurry.
         is_recent = seconds_since(unready.unready_since, now) < failed_start.PATIENCE_SECONDS
         if not (wanted.delivery.keeps_data and is_recent):
-            message = "the pod turned unready after the new process got its users"
-            return Rejection(revision, unready.name, FailureReason.PROBE_FAILED.value, message)
+            reason = FailureReason.PROBE_FAILED.value
+            return Rejection(revision, unready.name, reason, TURNED_UNREADY)
     analysis = result_of_upgrade(memory, wanted)
     if analysis.phase is MetricPhase.FAILED:
         return Rejection(revision, "", Reason.ANALYSIS_FAILED, analysis.message)
