@@ -215,6 +215,11 @@ FOUND = (
         "StatefulSet 4 database Path quota steps named repositories: broken failed +0.3 edit"
         " +0 restore / 259 kill-before-write 43",
     ),
+    found(
+        "named-image-after-an-unfinished-release-while-no-pod-has-a-launcher",
+        "Deployment 1 stateless Path named: broken starting +0.3 evict +2 undo / 9010"
+        " kill-after-write 12 miss-webhook 3",
+    ),
 )
 
 

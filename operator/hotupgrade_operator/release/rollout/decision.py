@@ -103,13 +103,15 @@ def advance_upgrade(
         if goal is Goal.UPGRADE and not back:
             memory = steps.advance(wanted, memory, target, standings, now)
         return UpgradeState(memory, standings, fallback)
-    if (
+    if isinstance(wanted.resolution, PullingInNewPod):
+        fallback = find_replacement(wanted, memory, now)
+    elif (
         rollback
         or wanted.target.revision != memory.stable_revision
         or _must_replace_all(wanted, goal)
     ):
         fallback = rolling.find_fallback(wanted, memory, target, standings, rollback, now)
-    elif goal is Goal.UPGRADE or isinstance(wanted.resolution, PullingInNewPod):
+    elif goal is Goal.UPGRADE:
         fallback = find_replacement(wanted, memory, now)
     if goal is Goal.UPGRADE:
         memory = steps.advance(wanted, memory, target, standings, now)

@@ -103,8 +103,8 @@ def replacement_for_check(wanted: Wanted, now: datetime) -> Fallback | None:
     """Decides the next replacement while a named image waits for a launcher. The last accepted spec
     is in force, but the edit that names the image may also forbid new pods."""
     edited, memory = wanted.seen.spec, wanted.memory
-    is_stable = wanted.target.revision == memory.stable_revision and not wanted.is_rejected(memory)
-    if not is_stable or edited.paused or memory.paused or _keeps_pods(edited):
+    boots_unproven = memory.fallback_revision or memory.started.revision
+    if boots_unproven or edited.paused or memory.paused or _keeps_pods(edited):
         return None
     return find_replacement(wanted, memory, now)
 
