@@ -220,6 +220,10 @@ FOUND = (
         "Deployment 1 stateless Path named: broken starting +0.3 evict +2 undo / 9010"
         " kill-after-write 12 miss-webhook 3",
     ),
+    found(
+        "check-of-the-first-image-is-deleted-at-once",
+        "DaemonSet 2 stateless Image restarts: good starting +0.6 edit +0 undo / 8892",
+    ),
 )
 
 

@@ -123,7 +123,8 @@ def _needs_check(wanted: Wanted, pod: PodObservation | None, name: str) -> bool:
         return False
     if pod.is_stopping_first:
         return True
-    if not name.startswith(check_name(wanted.followed_image, "")):
+    # After an undo, a restart may bring the pod's first image back.
+    if not name.startswith(check_name(wanted.followed_image or pod.first_image, "")):
         return False
     is_due = wanted.release.holds_rollout and not wanted.is_rejected(wanted.memory)
     return not wanted.is_accepted or (is_due and _lacks_image(pod, wanted.target))
