@@ -96,6 +96,10 @@ FOUND = (
         "Deployment 3 stateless Image quota webhook repositories: unconfigured done +0.3 evict"
         " / 250 slow-agents 23",
     ),
+    found(
+        "passing-api-error-stalls-the-next-named-image",
+        "Deployment 1 stateless Path named: good set +1 release / 1 false-error 2",
+    ),
     found("fix-of-a-pod-that-never-starts", "Deployment 1 migration Path steps: broken"),
     found(
         "restore-without-the-pod",
