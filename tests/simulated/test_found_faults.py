@@ -228,6 +228,11 @@ FOUND = (
         "check-of-the-first-image-is-deleted-at-once",
         "DaemonSet 2 stateless Image restarts: good starting +0.6 edit +0 undo / 8892",
     ),
+    found(
+        "check-pod-of-a-former-leader-stays",
+        "Deployment 1 migration Image steps restarts digests: unconfigured before +0 reboot +2"
+        " lose-sandbox / 3757 two-leaders 1",
+    ),
 )
 
 

@@ -244,7 +244,9 @@ class Player:
         self._wait(is_fixed, self._patience())
 
     def _lacks_fix(self, pod: Object) -> bool:
-        """Whether it was created with a failed named version, and its successor would not be."""
+        """Whether its label hides that it has another version than its successor would get."""
+        if self._ready_message().startswith(f"{pod['metadata']['name']}: it was created with"):
+            return True
         started = self._status().get("started", {}).get("revision", "")
         own = record_of(pod).revision
         return own != IMAGE_REVISION and started not in ("", own, Pod.of(pod).revision)
@@ -371,6 +373,10 @@ class Player:
             if each.get("observedGeneration") == found["metadata"]["generation"]
         }
 
+    def _ready_message(self) -> str:
+        every = self._status().get("conditions", ())
+        return next((each["message"] for each in every if each["type"] == "Ready"), "")
+
     def _last_active_pod(self) -> Object | None:
         last = {entry.pod: entry.at for entry in sorted(self._read_history())}
         pods = self.site.list("pod")
@@ -416,8 +422,7 @@ class Player:
     def _was_rejected_as_unready(self) -> bool:
         """Up to Kubernetes 1.34, a kubelet that starts reports every pod as unready. Nothing tells
         that from a failed probe, so a version without data is rolled back in its window."""
-        ready = (each for each in self._status().get("conditions", ()) if each["type"] == "Ready")
-        return not self._shape.has_data and any(TURNED_UNREADY in e["message"] for e in ready)
+        return not self._shape.has_data and TURNED_UNREADY in self._ready_message()
 
     def _final_answers(self) -> Answers | None:
         answers = self.site.answers()

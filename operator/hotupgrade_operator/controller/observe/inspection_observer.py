@@ -15,6 +15,8 @@ from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.wanted import inspections
 
 DIGEST_SECONDS, TAG_SECONDS = 3600.0, 10.0  # how long a result is shared
+# A former leader may still create a pod after the status has ended the inspection.
+LATE_SECONDS = 5.0
 
 
 class InspectionObserver:
@@ -22,10 +24,13 @@ class InspectionObserver:
         self._cluster = cluster
         self._short_lived_pods = short_lived_pods
         self._shared = Expiring[ImageConfig](DIGEST_SECONDS)
+        self._inspecting = Expiring[bool](LATE_SECONDS)  # by the HotUpgrade's UID
 
     async def observe(self, seen: Observation) -> tuple[InspectionPod, ...]:
-        """Calls the API server only during an inspection. Raises ApiError."""
-        if not seen.status.inspecting:  # the status says so before the first pod is created
+        """Calls the API server only during an inspection, and just after it. Raises ApiError."""
+        if seen.status.inspecting:  # the status says so before the first pod is created
+            self._inspecting.put(seen.uid, value=True)
+        elif not self._inspecting.get(seen.uid):
             return ()
         pods = await self._cluster.list_short_lived_pods(seen.namespace, seen.uid)
         for each in inspections.results_of(pods, clock.now()):
