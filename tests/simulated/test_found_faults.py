@@ -233,6 +233,12 @@ FOUND = (
         "Deployment 1 migration Image steps restarts digests: unconfigured before +0 reboot +2"
         " lose-sandbox / 3757 two-leaders 1",
     ),
+    found(
+        "check-is-lost-with-its-sandbox",
+        "Deployment 2 stateless Path named: broken failed +0 lose-sandbox +0.3 reboot;"
+        " fails-once starting +0.6 undo +1 lose-sandbox"
+        " / 2546 miss-webhook 11 kill-before-write 43",
+    ),
 )
 
 

@@ -4,7 +4,7 @@ import asyncio
 from contextlib import ExitStack
 
 from hotupgrade_api import clock
-from hotupgrade_operator.objects.records.inspection import KILLED
+from hotupgrade_operator.objects.records.image_container import KILLED
 from tests.simulation.loop import Program
 
 

@@ -1,7 +1,7 @@
 """The containers that the operator adds to a running pod, to read a file from their image.
 
 They are ephemeral containers, which Kubernetes never removes from the pod, and never starts twice.
-So one whose start was interrupted is added again, with another name. The plan sees only the last
+So one that was interrupted is added again, with another name. The plan sees only the last
 try, by the name of the first.
 """
 
@@ -20,6 +20,7 @@ PREFIX = "hotupgrade-image-"  # of their names
 REPEATABLE = re.compile(rf"{PREFIX}(check|fits|settings|[0-9a-f]{{16}})-")
 TRIES = ("", "-b", "-c")  # end their names, which may have 63 characters
 WRONG_USAGE = 2  # the exit code of a launcher that does not know `take`
+KILLED, TERMINATED = 137, 143  # the exit codes for SIGKILL and SIGTERM
 SEARCHED = frozenset({"PATH", "LD_LIBRARY_PATH"})
 # While it waits for one of these reasons, nothing is wrong.
 STARTING = ("", "ContainerCreating", "PodInitializing")
@@ -60,6 +61,13 @@ class EphemeralStatus(msgspec.Struct, frozen=True):
         ended = self.state.terminated or _Terminated()
         return ended.reason == START_ERROR and bool(BUSY_RUNTIME.search(ended.message))
 
+    @property
+    def was_ended_by_node(self) -> bool:
+        """Returns whether it ended with its pod's sandbox, or with a restart of the node."""
+        ended = self.state.terminated or _Terminated()
+        by_signal = ended.exit_code in (KILLED, TERMINATED) and ended.reason != "OOMKilled"
+        return by_signal or ended.reason == "Unknown"
+
 
 @dataclass(frozen=True)
 class ImageContainer:
@@ -67,7 +75,7 @@ class ImageContainer:
     container cannot start or has failed; with `cannot_start`, the cause is not the pull. `message`
     is its result, and `finished_at` (RFC 3339) is empty while it runs. `outdated` means that the
     pod's launcher is too old to copy. `abandoned` means that the kubelet restarted or timed out
-    between creating and starting the container, and so will never start it."""
+    between creating and starting the container, or that the node ended a repeatable one."""
 
     name: str
     image: str = ""
@@ -141,9 +149,8 @@ def _read(status: EphemeralStatus) -> ImageContainer:
     elif ended.exit_code:
         problem = ended.message.strip() or f"the copy ended with exit code {ended.exit_code}"
     name, image, at = status.name, status.image_id, ended.finished_at or ""
-    return ImageContainer(
-        name, image, problem, at, outdated, ended.message, bool(problem), status.is_interrupted
-    )
+    is_lost = status.is_interrupted or (status.was_ended_by_node and bool(REPEATABLE.match(name)))
+    return ImageContainer(name, image, problem, at, outdated, ended.message, bool(problem), is_lost)
 
 
 def pull_problem(reason: str, message: str) -> str:

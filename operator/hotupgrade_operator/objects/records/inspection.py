@@ -35,7 +35,6 @@ PROGRAM, COMMAND, ENTRYPOINT, SIGNAL = "program", "command", "entrypoint", "sign
 COPY = "copy"  # the init container
 ANNOTATION_POD = "hotupgrade.io/checks-for"  # the UID of the app's pod
 ANNOTATION_CHECK = "hotupgrade.io/check"  # on the app's pod: the name of its last check
-KILLED = 137  # also the exit code of a container that the kubelet has lost
 # The waiting times. A trial also ends after TRIAL_SECONDS, which the plugin must know too.
 SCHEDULE_SECONDS = 300.0  # until a node must have taken the pod; an autoscaler may have to add one
 URGENT_SCHEDULE_SECONDS = 15.0  # the same, while the app is down
@@ -162,7 +161,7 @@ class InspectionPod(msgspec.Struct, frozen=True):
     def has_expired(self) -> bool:
         """Needs a missing result too: with a foreign sidecar, every pod reaches its deadline."""
         ended = (each.state.terminated for each in self.statuses)
-        has_result = any(each and each.exit_code != KILLED for each in ended)
+        has_result = any(each and each.exit_code != image_container.KILLED for each in ended)
         return self.status.reason == DEADLINE_EXCEEDED and not has_result
 
     @property
@@ -254,7 +253,7 @@ def check_of(pod: InspectionPod, now: datetime) -> ImageContainer | None:
         return None if is_late or status.phase == "Failed" else ImageContainer(name)
     ended = (each.state.terminated for each in pod.statuses)
     is_evicted = status.reason not in ("", DEADLINE_EXCEEDED)
-    if is_evicted or any(each and each.exit_code == KILLED for each in ended):
+    if is_evicted or any(each and each.exit_code == image_container.KILLED for each in ended):
         return None
     found = next(iter(image_container.image_containers([name], status.container_statuses)), None)
     # The right to pull may come with the app's ServiceAccount.

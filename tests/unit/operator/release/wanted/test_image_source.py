@@ -169,7 +169,7 @@ def test_a_node_that_cannot_pull_the_image_has_the_version_rejected() -> None:
     assert "connection refused" in w.seen.status.conditions[0].message
 
 
-def test_a_copy_that_was_killed_has_the_version_rejected() -> None:
+def test_a_copy_that_was_killed_for_its_memory_has_the_version_rejected() -> None:
     """Its agent gets no answer, and would wait for ten minutes."""
     w = image_world(from_image(), pods=1)
     w.reconcile()
@@ -177,7 +177,7 @@ def test_a_copy_that_was_killed_has_the_version_rejected() -> None:
     w.reconcile()
     w.reconcile()
     (pod,) = w.seen.pods
-    ended = {"exitCode": 137, "finishedAt": format_time(w.now)}
+    ended = {"exitCode": 137, "reason": "OOMKilled", "finishedAt": format_time(w.now)}
     w.put(
         msgspec.structs.replace(
             pod, image_containers=(*pod.image_containers[:1], ended_container(pod, ended))
