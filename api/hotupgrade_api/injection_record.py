@@ -30,8 +30,8 @@ class InjectionRecord(Wire, frozen=True, kw_only=True):
     not_member: the pod was refused, and is certainly none of the workload's serving pods.
     without_owner: the webhook could not ask the workload which named version has the data.
 
-    is_restored_release: the pod was restored with an image that it had got hot, and nothing has
-    renamed its images. So `image` is the name in one of the workload's templates.
+    is_restored_release: the pod was restored with an image of another repository, which it had got
+    hot, and nothing has renamed it. So `image` is a release of the workload, and not a mirror.
 
     secrets: the names of the mounted Secrets of artifacts.
 

@@ -52,7 +52,8 @@ def _with_image(pod: Object, image: str) -> Object:
     app = next((each for each in spec["containers"] if each["name"] == record.container), None)
     if app is None:
         return pod
-    is_release = _repository(app["image"]) in (_repository(record.image), _repository(image))
+    first, last, used = map(_repository, (record.image, image, app["image"]))
+    is_release = first != last and used in (first, last)
     names = notes.get(running_image.INIT, "").split(",")
     for each in (app, *(c for c in spec.get("initContainers") or [] if c["name"] in names)):
         each["image"] = _from_same_place(image, record.image, each["image"])
