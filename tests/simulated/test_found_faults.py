@@ -239,6 +239,11 @@ FOUND = (
         " fails-once starting +0.6 undo +1 lose-sandbox"
         " / 2546 miss-webhook 11 kill-before-write 43",
     ),
+    found(
+        "step-waits-for-an-abandoned-init-container",
+        "StatefulSet 3 migration Image webhook steps digests: good starting +1 scale-down +0.6"
+        " kill-kubelet; good set +0 release / 6361 miss-webhook 59",
+    ),
 )
 
 

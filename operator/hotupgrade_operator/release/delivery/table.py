@@ -56,7 +56,12 @@ from hotupgrade_operator.release.model.delivery import (
 from hotupgrade_operator.release.model.image_source import image_source
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
 from hotupgrade_operator.release.model.revisions import STABLE
-from hotupgrade_operator.release.model.standing import Standing, Standings, killed_for_memory
+from hotupgrade_operator.release.model.standing import (
+    Standing,
+    Standings,
+    killed_for_memory,
+    waits_in_vain,
+)
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 
 
@@ -311,9 +316,11 @@ def new_image_obstacle(seen: Observation, spec: HotUpgradeSpec, digest: str) -> 
 
 def pod_obstacles(wanted: Wanted, standings: Standings) -> Obstacles:
     """Returns the first obstacle of each pod that has not begun, and cannot go hot."""
+    if of_all := wanted.delivery.obstacles:
+        # A step would wait without end for a pod that has begun, but cannot go on.
+        stuck = (pod for pod, at in standings if at in POD_CHECKS or waits_in_vain(pod, at))
+        return {pod.name: of_all[0] for pod in stuck}
     left = [(pod, standing) for pod, standing in standings if standing in POD_CHECKS]
-    if left and (of_all := wanted.delivery.obstacles):
-        return {pod.name: of_all[0] for pod, _ in left}
     found = {
         pod.name: why for pod, standing in left if (why := _of_pod(wanted.spec, pod, standing))
     }

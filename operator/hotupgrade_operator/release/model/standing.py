@@ -15,6 +15,7 @@ from hotupgrade_api.agent_messages import FINAL, FailureReason, PodState, Progre
 from hotupgrade_api.command_order import command_id, is_older
 from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.revision import program_of, restart_of
+from hotupgrade_api.stop_first import Permit
 from hotupgrade_operator.release.model.wanted import AssessedPod
 
 UNFETCHED = (PodState.IDLE, PodState.FETCHING)
@@ -205,6 +206,19 @@ def killed_for_memory(pod: AssessedPod) -> Progress | None:
 def must_stop_first(pod: AssessedPod) -> bool:
     """Returns whether its last upgrade only showed that no second process may run."""
     return not pod.may_overlap and pod.stop is None and failed_hand_over(pod) is not None
+
+
+def waits_in_vain(pod: AssessedPod, standing: Standing) -> bool:
+    """Returns whether its agent waits for a container that the kubelet never starts, or for a
+    change of the pod that the API server refuses."""
+    if standing not in IN_FLIGHT or (progress := pod.progress) is None:
+        return False
+    if any(each.abandoned and each.name in progress.awaits_init for each in pod.image_containers):
+        return True
+    may_stop = pod.stop is not None and pod.stop.permit.includes(Permit.STOP)
+    awaits_container = progress.awaits is not None or bool(progress.awaits_init)
+    is_refused = bool(pod.image_change_refused) or pod.image_container_forbidden
+    return is_refused and (awaits_container or (pod.is_stopping_first and not may_stop))
 
 
 def _keeps_failed(pod: AssessedPod, revision: str) -> bool:

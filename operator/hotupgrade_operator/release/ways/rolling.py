@@ -17,7 +17,6 @@ from msgspec.structs import replace
 
 from hotupgrade_api.resource import ANNOTATION_ROLLED, HotUpgradeSpec, OciSource
 from hotupgrade_api.resource_status import ResolvedImage, Rollout
-from hotupgrade_api.stop_first import Permit
 from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
 from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.release.delivery.table import may_roll, pod_obstacles
@@ -36,6 +35,7 @@ from hotupgrade_operator.release.model.standing import (
     Standing,
     Standings,
     lacked_resources,
+    waits_in_vain,
 )
 from hotupgrade_operator.release.model.standings import attempt, stable_target
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
@@ -164,7 +164,7 @@ def _remaining_obstacle(
     if not rollback and wanted.step(memory) is not None:
         return None
     if wanted.delivery.obstacles:
-        left = tuple((p, Standing.WAITING if _waits_in_vain(p, at) else at) for p, at in left)
+        left = tuple((p, Standing.WAITING if waits_in_vain(p, at) else at) for p, at in left)
     if _hot_upgrades_continue(wanted, left):
         return None
     targets = {pod.name: stable_target(memory, pod) if rollback else target for pod, _ in left}
@@ -201,16 +201,6 @@ def _hot_upgrades_continue(wanted: Wanted, left: Standings) -> bool:
     if standings[:1] != [Standing.WAITING] or Standing.FAILED in standings:
         return False
     return not (lacked_resources(left[0][0]) or pod_obstacles(wanted, left[:1]))
-
-
-def _waits_in_vain(pod: AssessedPod, standing: Standing) -> bool:
-    """Returns whether its agent waits for a change of the pod that the API server refuses."""
-    is_refused, progress = pod.image_change_refused or pod.image_container_forbidden, pod.progress
-    if not is_refused or standing not in IN_FLIGHT or progress is None:
-        return False
-    may_stop = pod.stop is not None and pod.stop.permit.includes(Permit.STOP)
-    awaits_container = progress.awaits is not None or bool(progress.awaits_init)
-    return awaits_container or (pod.is_stopping_first and not may_stop)
 
 
 def _for_obstacle(
