@@ -59,6 +59,8 @@ class Mishaps:
         elif mishap is Mishap.TWO_LEADERS:
             operator.start_leader()
             later(TWO_LEADERS_SECONDS, operator.kill_leader, leader)
+        elif mishap is Mishap.REFUSE_REVISIONS:
+            self._world.server.admission.guards_revisions = True
         elif mishap in (Mishap.STALE_WATCHES, Mishap.SLOW_AGENTS):
             self._until[mishap] = clock.monotonic() + LASTS_SECONDS
         else:

@@ -78,6 +78,7 @@ def _await_rest(world, player):
     if (player.site.answers(), pods) != (answers, len(answers)):
         seen = f"{pods} pods with {list(player.site.answers())} follow {list(answers)}"
         world.rules.report(Rule.RESTS, seen)
+    world.image_rules.check_history(player.site.name)
     return None
 
 

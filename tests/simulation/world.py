@@ -15,6 +15,7 @@ from hotupgrade_kubectl.commands.wait import wait
 from tests.e2e import manifests
 from tests.e2e.cluster import WAIT_SECONDS
 from tests.e2e.ledger import MIGRATION, NAME, claim
+from tests.simulation.image_rules import ImageRules
 from tests.simulation.kubernetes.admission import USER, Refusal
 from tests.simulation.kubernetes.api_client import ApiClient
 from tests.simulation.kubernetes.api_server import (
@@ -58,12 +59,14 @@ class World:
         self.loop, self.root, self.timing = loop, root, Timing(story.timing)
         self.registry, self.volumes = Registry(), defaultdict(Volume)
         self.kubelet_kills, self.notes, self._sites = [], [], 0
-        self.run(self._start(story.shape))
+        self.run(self._start(story))
 
-    async def _start(self, shape):
+    async def _start(self, story):
+        shape = story.shape
         self.server = ApiServer(self.timing)
         self.server.subscribers.append(self._describe)
         self.rules, self.mishaps = Rules(self), Mishaps(self)
+        self.image_rules = ImageRules(self, story)
         self.kubelet, self.operator = Kubelet(self), Operator(self)
         for controller in CONTROLLERS[shape.kind]:
             controller(self.server)
@@ -136,6 +139,7 @@ class Site:
 
     def patch(self, kind, change):
         target = {"metadata": {"namespace": self.name, "name": NAME}}
+        self._world.image_rules.note_request(self.name)
         self._world.run(self._server.patch(USER, PLURALS[kind], target, change))
 
     def delete_hot_upgrade(self):

@@ -1,6 +1,6 @@
 """Pure: what was observed in a story, and which rules that breaks."""
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import NamedTuple
@@ -26,6 +26,8 @@ class Rule(StrEnum):
     FEW_DOWN = "more pods are down than the workload allows"
     PROVEN = "users reach an unproven version"
     TRUE_STATUS = "the status reports a success that is not true"
+    TRUE_HISTORY = "the history says Hot although no pod has stayed"
+    CLEAN_UNDO = "an undo leaves a pod in CrashLoopBackOff"
     RESTS = "it does not come to rest"
     NO_BUG = "a program meets an unexpected error"
     PLAYS = "it cannot be played to its end"
@@ -53,6 +55,13 @@ class Entry(NamedTuple):
     pod: str
     version: int
     action: str
+
+
+class Rollback(NamedTuple):
+    """The user has gone back from this version, whatever it did to the data. at: as in Entry."""
+
+    at: int
+    version: int
 
 
 class Answer(NamedTuple):
@@ -117,11 +126,13 @@ class Observed:
     checks: tuple[Check, ...] = ()
     error: str = ""
     replaced: int = 0
+    rollbacks: tuple[Rollback, ...] = ()
 
 
 def faults(story: Story, observed: Observed) -> Faults:
     pods_may_meet = story.shape.kind is Kind.DEPLOYMENT and bool(story.events & REMOVE_A_POD)
-    found = [fault for data in observed.data for fault in data_faults(data, pods_may_meet)]
+    of_data = (data_faults(data, pods_may_meet, observed.rollbacks) for data in observed.data)
+    found = [fault for each in of_data for fault in each]
     found += [fault for check in observed.checks for fault in _check_faults(story.shape, check)]
     if observed.replaced and not _may_replace_pods(story):
         found.append((Rule.KEEPS_PODS, f"{observed.replaced} of {story.shape.pods}"))
@@ -138,18 +149,21 @@ def verdict(found: Faults, plain: Faults) -> Verdict:
     return Verdict.AS_KUBERNETES if is_excused else Verdict.FAILED
 
 
-def data_faults(data: Data, pods_may_meet: bool = False) -> Iterator[tuple[Rule, str]]:
+def data_faults(
+    data: Data, pods_may_meet: bool = False, rollbacks: Collection[Rollback] = ()
+) -> Iterator[tuple[Rule, str]]:
     if lost := data.acknowledged - data.stored:
         yield Rule.NO_LOST_WRITE, f"{len(lost)} of {len(data.acknowledged)}"
     for history in data.histories:
-        newest, writer = 0, ""
-        for _, pod, version, action in history:
+        opened, writer = set[int](), ""
+        for at, pod, version, action in history:
             if action == "collides" and (pod == writer or not pods_may_meet):
                 yield Rule.ONE_WRITER, f"v{version} in {pod} starts while {writer} writes"
             if action == "opens":
-                if version < newest:
+                undone = {each.version for each in rollbacks if each.at <= at}
+                if version < (newest := max(opened - undone, default=0)):
                     yield Rule.NO_OLD_VERSION, f"v{version} in {pod} after v{newest}"
-                newest, writer = max(newest, version), pod
+                opened, writer = opened | {version}, pod
 
 
 def _may_replace_pods(story: Story) -> bool:
@@ -159,8 +173,8 @@ def _may_replace_pods(story: Story) -> bool:
         return True
     restarts = {Event.EDIT} if Trait.RESTARTS in shape.traits and not migrates else set()
     has_failure = any(each.flaw.needs_fix or each.flaw.recovers for each in story.releases)
-    is_unheld = any(mishap is Mishap.MISS_WEBHOOK for mishap, _ in story.mishaps)
-    return has_failure or is_unheld or not story.events <= KEEP_PODS | restarts
+    must_roll = any(m in (Mishap.MISS_WEBHOOK, Mishap.REFUSE_REVISIONS) for m, _ in story.mishaps)
+    return has_failure or must_roll or not story.events <= KEEP_PODS | restarts
 
 
 def _check_faults(shape: Shape, check: Check) -> Iterator[tuple[Rule, str]]:

@@ -14,7 +14,17 @@ from tests.cluster.api import ApiUnreachable
 from tests.e2e.cluster import WAIT_SECONDS, Object
 from tests.e2e.ledger import MIGRATION, NAME, container_change, hot_upgrade, workload
 from tests.e2e.pod import Pod
-from tests.stories.judge import Answer, Answers, Check, Entry, Faults, Goal, Observed, faults
+from tests.stories.judge import (
+    Answer,
+    Answers,
+    Check,
+    Entry,
+    Faults,
+    Goal,
+    Observed,
+    Rollback,
+    faults,
+)
 from tests.stories.stage import Site, Stage
 from tests.stories.story import Event, Flaw, Kind, Moment, Release, Story, Trait
 from tests.worlds.velero import HAS_EPHEMERAL, RESTORE_WEBHOOK, from_backup, modified
@@ -30,6 +40,7 @@ ACTIONS = {
 POLL_SECONDS = 0.15  # for a moment; well below a step of the ledger
 SLOWEST_POLL_SECONDS = 1.0  # for anything else
 BROKEN_SECONDS = 3  # a pipeline waits so long for a version that cannot arrive
+BACK_OFF_SECONDS = 20  # and so long for the app's back-off, which never comes if a migration fails
 LAST_CHECK_SECONDS = 20
 KUBELET_START_SECONDS = 20  # within this time, a new kubelet may report a ready pod as unready
 VERY_SLOW_SECONDS = 140  # two starts
@@ -65,6 +76,7 @@ class Player:
         self._first: set[str] = set()  # UIDs of pods
         self._sites: list[Site] = []  # a restore adds one
         self._checks: list[Check] = []
+        self._rollbacks: tuple[Rollback, ...] = ()
         self._history: set[Entry] = set()
         self._killed: set[str] = set()  # IDs of containers
         self._missed: tuple[Moment, ...] = ()
@@ -126,7 +138,8 @@ class Player:
 
     def faults(self, error: str = "", replaced: int = 0) -> Faults:
         data = tuple(each.data() for each in self._sites)
-        return faults(self._story, Observed(data, tuple(self._checks), error, replaced))
+        observed = Observed(data, tuple(self._checks), error, replaced, self._rollbacks)
+        return faults(self._story, observed)
 
     def _add_site(self) -> None:
         self._sites.append(self._stage.new_site(self._shape))
@@ -187,6 +200,9 @@ class Player:
 
     def _fix(self) -> None:
         self._note("fix")
+        if self.goal.flaw is Flaw.BROKEN and Trait.ROLLBACKS in self._shape.traits:
+            self._roll_back()
+            return
         if self.goal.flaw is Flaw.BROKEN:
             self._set_image(Flaw.GOOD)
             return
@@ -196,6 +212,12 @@ class Player:
             self._retry(f"retry/{self.goal.answer.setting}")
             if self._status().get("requestRefused"):
                 self._retry_after_rollback()
+
+    def _roll_back(self) -> None:
+        """As Helm 4, which takes a release for failed when a pod is in CrashLoopBackOff."""
+        self._wait(lambda: any(map(backs_off, self.site.list("pod"))), BACK_OFF_SECONDS)
+        self._rollbacks += (Rollback(int(self._stage.now() * 1000), self.goal.answer.version),)
+        self._set_image(self._arrived_flaw, self._arrived)
 
     def _retry(self, request: str) -> None:
         self.site.patch("hotupgrade", {"metadata": {"annotations": {ANNOTATION_REQUEST: request}}})
@@ -478,6 +500,15 @@ def timeline(notes: Iterable[tuple[float, str]]) -> str:
     """notes: each with its Unix time."""
     lines = sorted(notes, key=lambda note: note[0])
     return "\n".join(f"{at - lines[0][0]:7.2f} s  {text}" for at, text in lines)
+
+
+def backs_off(pod: Object) -> str:
+    """The ID of the app's container, if that is in CrashLoopBackOff."""
+    for each in pod.get("status", {}).get("containerStatuses", ()):
+        reason = each["state"].get("waiting", {}).get("reason")
+        if (each["name"], reason) == (NAME, "CrashLoopBackOff"):
+            return str(each.get("containerID", ""))
+    return ""
 
 
 def _running(pod: Object) -> dict[str, str]:

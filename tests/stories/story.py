@@ -38,6 +38,7 @@ class Trait(StrEnum):
     STOP_FIRST = "stop-first"  # although it has no data
     DIGESTS = "digests"  # the images differ in their digest
     REPOSITORIES = "repositories"  # the images differ only in their repository
+    ROLLBACKS = "rollbacks"  # a broken version is undone, although it may have changed the data
 
 
 class Mishap(StrEnum):
@@ -51,6 +52,7 @@ class Mishap(StrEnum):
     MISS_WEBHOOK = "miss-webhook"  # the next call of one
     SLOW_AGENTS = "slow-agents"
     LOSE_ANSWER = "lose-answer"  # to the next command for an agent
+    REFUSE_REVISIONS = "refuse-revisions"  # a policy does, so upgraded pods are replaced
 
 
 class Flaw(StrEnum):
@@ -204,11 +206,26 @@ def story_of(seed: int) -> Story:
     shape = _shape(dice)
     releases = tuple(_release(dice, shape) for _ in range(draw(dice, {1: 4, 2: 1})))
     writes = MOST_WRITES * len(releases) * (1 + shape.pods) // 2
+    common = [each for each in Mishap if each is not Mishap.REFUSE_REVISIONS]
     mishaps = tuple(
-        (dice.choice(list(Mishap)), dice.randint(1, writes))
+        (dice.choice(common), dice.randint(1, writes))
         for _ in range(draw(dice, {0: 2, 1: 3, 2: 2, 3: 1}))
     )
-    return Story(shape, releases, dice.randint(1, 9999), mishaps)
+    story = Story(shape, releases, dice.randint(1, 9999), mishaps)
+    return _with_rare_parts(random.Random(f"rare {seed}"), story)
+
+
+def _with_rare_parts(dice: random.Random, story: Story) -> Story:
+    """They have their own dice, so that a further one leaves most seeds their story."""
+    shape = story.shape
+    if Trait.NAMED in shape.traits:  # both concern a rollout that is held
+        return story
+    is_broken = any(each.flaw is Flaw.BROKEN for each in story.releases)
+    if dice.random() < 1 / 3 and shape.has_data and is_broken:
+        story = replace(story, shape=replace(shape, traits=(*shape.traits, Trait.ROLLBACKS)))
+    if dice.random() < 1 / 20:
+        story = replace(story, mishaps=(*story.mishaps, (Mishap.REFUSE_REVISIONS, 1)))
+    return story
 
 
 def _shape(dice: random.Random) -> Shape:

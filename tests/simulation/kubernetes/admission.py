@@ -13,6 +13,7 @@ from hotupgrade_operator.admission.holds.held_controllers import may_delete
 from hotupgrade_operator.admission.restored_replica_set import LABEL_RESTORED
 from hotupgrade_operator.objects.records import data_version
 from hotupgrade_operator.objects.records.hold import read_hold
+from hotupgrade_operator.objects.records.revision_labels import REVISION_HASH
 from hotupgrade_operator.objects.template_image import image_of
 from tests.e2e import neighbours
 from tests.worlds.velero import RESTORE_WEBHOOK
@@ -43,12 +44,13 @@ class Write:
 
 class Admission:
     """call: takes a path and an AdmissionReview, and returns the answer; None if no webhook
-    answers. monitored: the namespaces that have the webhooks of tests/e2e/neighbours.py."""
+    answers. monitored: the namespaces that have the webhooks of tests/e2e/neighbours.py.
+    guards_revisions: a policy of the user lets the operator change no pod's revision."""
 
     def __init__(self, objects):
         self._objects = objects
         self.call = None
-        self.monitored = set()
+        self.monitored, self.guards_revisions = set(), False
 
     async def admit(self, write, before, after):
         """The object to store. Raises Refusal."""
@@ -60,6 +62,8 @@ class Admission:
             self._check_restored(write.namespace, after)
         if write.user == CONTROLLER and write.plural in ("pods", "replicasets") and not write.part:
             self._check_rejected(write, before, after)
+        if self.guards_revisions and write.user == OPERATOR and _changes_revision(before, after):
+            raise Refusal(403, "a policy denied the request: only a controller may set a revision")
         return after
 
     async def _mutated(self, write, before, after):
@@ -168,6 +172,17 @@ class Admission:
             neighbours.add_monitoring(after)
         neighbours.list_images(after)
         return after
+
+
+def _changes_revision(before, after):
+    """A controller compares its template with a ReplicaSet's, or with a label of each pod."""
+
+    def revision(found):
+        if found["kind"] == "ReplicaSet":
+            return found["spec"]["template"]
+        return found["metadata"].get("labels", {}).get(REVISION_HASH)
+
+    return bool(after) and revision(after) != (before and revision(before))
 
 
 def _awaits_deployment(replica_set):

@@ -33,7 +33,7 @@ def test_seed_fixes_the_story_and_its_kind():
 
 def test_seeds_of_releases_give_the_same_stories_on_every_machine():
     text = "\n".join(str(of_seed(str(seed))) for seed in range(1000))
-    assert hashlib.sha256(text.encode()).hexdigest()[:16] == "11008b62e2c904f5"
+    assert hashlib.sha256(text.encode()).hexdigest()[:16] == "b10922492a5ea6a2"
 
 
 @pytest.mark.parametrize("incident", Incident)

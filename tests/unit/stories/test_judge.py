@@ -9,6 +9,7 @@ from tests.stories.judge import (
     Entry,
     Goal,
     Observed,
+    Rollback,
     Rule,
     Verdict,
     faults,
@@ -48,6 +49,20 @@ def history(text):
 )
 def test_each_volume_has_one_writer_and_no_older_version(story, volumes, rules):
     assert broken_rules(story, data=(Data(tuple(map(history, volumes))),)) == rules
+
+
+@pytest.mark.parametrize(
+    ("volume", "rules"),
+    [
+        ("a 2 opens, a 3 opens, a 2 opens, a 3 opens, a 2 opens", set()),
+        ("a 3 opens, a 2 opens", {Rule.NO_OLD_VERSION}),
+        ("a 2 opens, a 3 opens, a 1 opens", {Rule.NO_OLD_VERSION}),
+    ],
+    ids=["afterwards", "before", "too-far"],
+)
+def test_rollback_allows_only_the_version_before_and_only_afterwards(volume, rules):
+    data, rollbacks = (Data((history(volume),)),), (Rollback(at=2, version=3),)
+    assert broken_rules(DATABASE, data=data, rollbacks=rollbacks) == rules
 
 
 def test_only_acknowledged_writes_must_be_stored():
