@@ -244,6 +244,11 @@ FOUND = (
         "StatefulSet 3 migration Image webhook steps digests: good starting +1 scale-down +0.6"
         " kill-kubelet; good set +0 release / 6361 miss-webhook 59",
     ),
+    found(
+        "success-while-a-pod-starts-the-named-version-before",
+        "Deployment 2 stateless Path named: good starting +0.3 scale-to-zero +0.6 evict / 8740"
+        " stale-watches 20",
+    ),
 )
 
 

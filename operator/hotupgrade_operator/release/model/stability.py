@@ -8,11 +8,12 @@ from datetime import UTC, datetime
 
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import RememberedStatus
-from hotupgrade_operator.objects.kube.timestamps import format_time, is_before
+from hotupgrade_operator.objects.kube.timestamps import format_time, is_before, seconds_since
 from hotupgrade_operator.release.model.standing import NOT_COUNTED, Standing, Standings
 from hotupgrade_operator.release.model.wanted import AssessedPod
 
 UNHEALTHY = (Standing.BOOTED, Standing.FAILED)  # young pods, too
+START_SECONDS = 120.0  # a pod that takes longer may never find a node; it is upgraded when it runs
 
 
 def is_stable(memory: RememberedStatus, standings: Standings) -> bool:
@@ -31,6 +32,11 @@ def is_stable(memory: RememberedStatus, standings: Standings) -> bool:
 def is_young(memory: RememberedStatus, pod: AssessedPod) -> bool:
     """Returns whether the pod was created after the upgrade began."""
     return is_before(memory.upgrade_started_at, pod.created)
+
+
+def starts_soon(pod: AssessedPod, now: datetime) -> bool:
+    """Returns whether the pod does not run yet, and is new enough for a release to wait for it."""
+    return not pod.started and seconds_since(pod.created, now) < START_SECONDS
 
 
 def none_is_ready(standings: Standings) -> bool:

@@ -20,6 +20,7 @@ from hotupgrade_operator.release.model.image_process import process_change
 from hotupgrade_operator.release.model.image_source import follows_workload
 from hotupgrade_operator.release.model.resolution import Invalid, PullingForRollout, Unavailable
 from hotupgrade_operator.release.model.revisions import entry
+from hotupgrade_operator.release.model.stability import starts_soon
 from hotupgrade_operator.release.model.standing import Standing
 from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.rollout.decision import (
@@ -34,7 +35,6 @@ from hotupgrade_operator.release.ways import rolling_in_steps
 from hotupgrade_operator.release.ways.side_by_side import PULL_SECONDS
 
 MAX_REASON_CHARACTERS = 500
-START_SECONDS = 120.0  # a pod that takes longer may never find a node; it is upgraded when it runs
 
 
 def actions(
@@ -281,9 +281,9 @@ class _HeldRollout:
         """After the hold, such a pod would count as updated, and serve the old version."""
         restart = self.wanted.memory.restart.number if self.hold.new_settings else 0
         return any(
-            not (pod.started or pod.terminating)
+            starts_soon(pod, self.now)
+            and not pod.terminating
             and (pod.origin != self.wanted.image_of_hold or pod.restart < restart)
-            and seconds_since(pod.created, self.now) < START_SECONDS
             for pod in self.wanted.pods
         )
 

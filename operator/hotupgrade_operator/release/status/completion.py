@@ -3,7 +3,10 @@
 A pipeline trusts both answers: it must neither succeed early nor wait forever.
 """
 
+from datetime import datetime
+
 from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_api.revision import program_of
 from hotupgrade_operator.release.delivery.table import is_gated, may_roll, pod_obstacles
 from hotupgrade_operator.release.model.condition import (
     ConditionContent,
@@ -12,9 +15,9 @@ from hotupgrade_operator.release.model.condition import (
     false,
 )
 from hotupgrade_operator.release.model.delivery import Cause
-from hotupgrade_operator.release.model.stability import none_is_ready
+from hotupgrade_operator.release.model.stability import none_is_ready, starts_soon
 from hotupgrade_operator.release.model.standing import FINISHED, Standing
-from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.status.pod_problems import other_image, problem_of
@@ -23,15 +26,15 @@ from hotupgrade_operator.release.ways.rolling import STUCK
 from hotupgrade_operator.release.ways.stop_first import misses_pods
 
 
-def is_complete(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> bool:
+def is_complete(wanted: Wanted, after: HotUpgradeStatus, plan: Plan, now: datetime) -> bool:
     """Returns whether every pod runs the target; without pods, whether the next pod will.
 
-    Pods that start or end do not count: a new pod boots the stable version, and is upgraded later.
-    Pods with another image do not count either, unless all have one before the target was stable.
+    Pods that end do not count. Nor do those that start, unless they are about to serve an older
+    version. Pods with another image count only if all have one before the target was stable.
     """
     if plan.goal is Goal.HALT or misses_pods(wanted, after) or _left_behind(wanted):
         return False
-    if _awaits_replica(wanted, after):
+    if _awaits_replica(wanted, after) or _old_pod_starts(wanted, plan, now):
         return False
     if not plan.standings:
         boots = after.fallback_revision or after.stable_revision
@@ -147,6 +150,15 @@ def _awaits_replica(wanted: Wanted, after: HotUpgradeStatus) -> bool:
     is_open = bool(wanted.seen.memory.started.revision) or wanted.memory.has_open_release
     has_own_data = wanted.delivery.keeps_data and wanted.delivery.rules.is_ordered
     return is_open and has_own_data and after.ready_pods < (wanted.seen.workload.replicas or 0)
+
+
+def _old_pod_starts(wanted: Wanted, plan: Plan, now: datetime) -> bool:
+    """A pod that was created during the release of a named version boots the one before. For a
+    followed image, the hold waits for such a pod."""
+    if wanted.release is not Release.NAMED or not wanted.memory.has_open_release:
+        return False
+    starting = (pod for pod in wanted.pods if pod.is_live and starts_soon(pod, now))
+    return any(pod.boot_revision != program_of(plan.target.revision) for pod in starting)
 
 
 def _left_behind(wanted: Wanted) -> int:

@@ -107,7 +107,7 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
         after = history.tried(after, plan.target, time, wanted.spec.revision_history_limit)
     if plan.goal in (Goal.UPGRADE, Goal.WAIT):
         after = history.renamed(after, plan.target)
-    complete = completion.is_complete(wanted, after, plan)
+    complete = completion.is_complete(wanted, after, plan, now)
     idle = complete or completion.is_scaled_to_zero(wanted)
     moving = plan.goal in MOVES_PODS and not idle
     after = replace(

@@ -47,12 +47,12 @@ from hotupgrade_operator.release.model.image_source import follows_workload
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.origin import is_other_release
 from hotupgrade_operator.release.model.revisions import Target, from_history
+from hotupgrade_operator.release.model.stability import starts_soon
 from hotupgrade_operator.release.model.standing import Standing, Standings, runs_its_image
 from hotupgrade_operator.release.model.standings import find_rollback_standings, stable_target
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
 from hotupgrade_operator.release.ways import keeper
 
-START_SECONDS = 120.0  # a pod that takes longer may never find a node
 # A load balancer drops an unready pod, and takes it back only after its own health checks. If the
 # next pod stopped before that, the load balancer could have none left.
 LOAD_BALANCER_SECONDS = 60
@@ -352,7 +352,7 @@ def _together(wanted: Wanted, so_far: PlanSoFar, wave: int, now: datetime) -> di
 
 def _may_run_another_version(pod: AssessedPod, standing: Standing, now: datetime) -> bool:
     if standing is Standing.ABSENT:
-        return pod.started or seconds_since(pod.created, now) < START_SECONDS
+        return pod.started or starts_soon(pod, now)
     if standing is Standing.RUNNING:
         return pod.stop is None or not pod.stop.started
     return standing in NOT_BEGUN or standing in (Standing.NOT_INJECTED, Standing.NOT_CAPABLE)

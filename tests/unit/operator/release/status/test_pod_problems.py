@@ -13,8 +13,10 @@ from hotupgrade_api.resource import Strategy
 from hotupgrade_api.resource_status import Phase
 from hotupgrade_api.revision import revision_of
 from hotupgrade_operator.features.plan import make_plan
+from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.release.model.actions import Adopt, PodAction, PushTrust, StartUpgrade
+from hotupgrade_operator.release.model.stability import START_SECONDS
 from hotupgrade_operator.release.rollout import start_upgrade
 from hotupgrade_operator.release.status.events import events
 from hotupgrade_operator.release.status.render import render
@@ -98,10 +100,14 @@ def test_pod_without_injection_does_not_set_the_phase_rolling_back() -> None:
     assert w.seen.status.phase == Phase.UPGRADING
 
 
-def test_starting_and_ending_pods_do_not_delay_completion() -> None:
+def test_completion_waits_two_minutes_for_a_pod_that_starts_the_version_before() -> None:
     w = world(GOOD)
-    w.put(msgspec.structs.replace(w.find("web-0"), started=False, agent=None))
+    created = format_time(w.now)
+    w.put(msgspec.structs.replace(w.find("web-0"), started=False, agent=None, created=created))
     w.put(msgspec.structs.replace(w.find("web-1"), terminating=True, agent=None))
+    w.settle()
+    assert w.condition("Ready") == ("False", "Upgrading")
+    w.wait(START_SECONDS)
     w.settle()
     assert w.condition("Ready") == ("True", "Upgraded")
     assert w.seen.status.stable_revision == revision_of(GOOD)
