@@ -249,6 +249,11 @@ FOUND = (
         "Deployment 2 stateless Path named: good starting +0.3 scale-to-zero +0.6 evict / 8740"
         " stale-watches 20",
     ),
+    found(
+        "stopped-pod-stays-after-the-webhook-misses-the-next-image",
+        "StatefulSet 2 migration Image webhook repositories: fails-once stopping +0"
+        " kill-operator +0 release / 9205 kill-after-write 10",
+    ),
 )
 
 

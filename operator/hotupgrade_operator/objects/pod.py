@@ -103,6 +103,13 @@ class Pod(ObjectName, frozen=True, gc=False):
         return self.metadata.annotations.env_owner not in ("", self.metadata.uid)
 
     @property
+    def has_had_release(self) -> bool:
+        """Returns whether a hot upgrade may have begun in it. Its label alone may be behind."""
+        notes, is_first = self.metadata.annotations, self.revision in ("", resource.IMAGE_REVISION)
+        is_changed = bool(self.all_tries or notes.image or notes.image_changes) or not is_first
+        return is_changed and not self.metadata.deletion_timestamp
+
+    @property
     def published(self) -> tuple[str, str]:
         """Returns the revision and the version that the operator has written on the pod."""
         return self.revision, self.metadata.annotations.version

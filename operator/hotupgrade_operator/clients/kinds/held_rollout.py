@@ -17,6 +17,7 @@ from hotupgrade_operator.clients.kinds.revision_writers import (
     list_owned,
 )
 from hotupgrade_operator.objects.kube.resource import PODS, Object, workloads
+from hotupgrade_operator.objects.pod import Pod
 from hotupgrade_operator.objects.records import hold as holds
 from hotupgrade_operator.objects.records import running_env
 from hotupgrade_operator.objects.records.hold import FREE, HOLD_FIELDS, Hold, read_hold
@@ -137,6 +138,20 @@ class HeldRollout:
                 return
 
     @api_call()
+    async def outdate(self, namespace: str, name: str, pods: Collection[Pod]) -> None:
+        """Makes the controller replace these pods after the hold, also if the release is undone.
+        It would otherwise keep them, because they were created with that template."""
+        workload = await self.read(namespace, name) if pods and self._enabled else None
+        if workload is None or not holds.is_labelled(workload):
+            return
+        try:
+            await self._writer.outdate(workload, pods)
+        except ApiError as error:
+            if not error.refused:  # else the hold must still end
+                raise
+            log.warning("cannot mark the upgraded pods of %s/%s: %s", namespace, name, error)
+
+    @api_call()
     async def release_upgraded(
         self,
         namespace: str,
@@ -202,7 +217,7 @@ class HeldRollout:
     async def _release(self, workload: Object, token: str = "") -> None:
         field = HOLD_FIELDS[self._kind]
         spec = field.spec(field.free) if holds.is_held_by_field(workload) else {}
-        if token and holds.is_labelled(workload):  # a repeated call must not roll the pods again
+        if token:
             spec["template"] = {"metadata": {"annotations": {ANNOTATION_ROLLED: token}}}
         await self._patch(workload, holds.metadata_patch("", FREE), spec)
 

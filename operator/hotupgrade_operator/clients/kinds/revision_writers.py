@@ -10,9 +10,11 @@ from kubernetes.aio import client
 from hotupgrade_operator.clients.api.call import ApiError, decode_answer
 from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.objects.kube.resource import PODS, Object, Resource, workloads
-from hotupgrade_operator.objects.records import revision_labels
+from hotupgrade_operator.objects.pod import Pod
+from hotupgrade_operator.objects.records import revision_labels, single_pod
 from hotupgrade_operator.objects.records.hold import brought_templates
 from hotupgrade_operator.objects.records.replica_set_templates import (
+    as_old,
     can_keep_pods,
     changed_replica_sets,
     is_seen,
@@ -66,6 +68,14 @@ class ReplicaSetWriter:
         for each in stored_replica_sets(workload, await self.owned(workload), template):
             await self._write(each)
 
+    async def outdate(self, workload: Object, pods: Collection[Pod]) -> None:
+        """Makes the controller replace these pods, whichever template the workload gets next."""
+        owners = {each.name for pod in pods for each in pod.metadata.owner_references}
+        replica_sets = await self.owned(workload)
+        for own in (each for each in replica_sets if each["metadata"]["name"] in owners):
+            for each in as_old(workload, replica_sets, own, own["spec"]["template"]):
+                await self._write(each)
+
     async def revisions(self, workload: Object) -> list[Revision]:
         return [read_replica_set(each) for each in await self.owned(workload)]
 
@@ -103,6 +113,12 @@ class RevisionLabelWriter:
         with_former = revision_labels.pods_with(former, await self.owned(workload))
         for pod in {*with_former}.intersection(pods):
             await self._label(workload, pod, held)
+
+    async def outdate(self, workload: Object, pods: Collection[Pod]) -> None:
+        """See ReplicaSetWriter."""
+        owned = {each["metadata"]["uid"] for each in await self.owned(workload)}
+        for pod in (each for each in pods if each.metadata.uid in owned):
+            await self._pods.patch(*pod.key, single_pod.outdating(pod.metadata.uid))
 
     async def revisions(self, workload: Object) -> list[Revision]:
         return [read_revision(workload, e) for e in await list_owned(self._revisions, workload)]

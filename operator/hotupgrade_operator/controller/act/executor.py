@@ -4,7 +4,6 @@ import asyncio
 from collections.abc import Iterator, Set
 from contextlib import contextmanager
 
-from hotupgrade_api import clock
 from hotupgrade_api.agent_messages import AgentStatus
 from hotupgrade_operator.clients.agents.client import Agents
 from hotupgrade_operator.clients.certs.rotation import CertificateRotation
@@ -173,14 +172,11 @@ class Executor:
         self._give_up_labels(self._pods.uids_of(namespace, name))
         released = await self._features.autoscalers.release(namespace, name)
         for kind, workload in self._cluster.held_workloads.names_of(namespace, name):
+            rollout, pods = self._cluster.held_rollouts[kind], self._pods.pods_of(namespace, name)
+            await rollout.outdate(namespace, workload, [pod for pod in pods if pod.has_had_release])
             if kind == "StatefulSet":
-                await self._orphans.delete_stopped(
-                    self._cluster.held_rollouts[kind], (namespace, name), workload
-                )
-            # Pods may have got the release hot. Without a token, the controller would keep them if
-            # the release is undone, because they were created with that template.
-            token = f"deleted.{clock.unix_seconds():.0f}"
-            await self._cluster.held_rollouts[kind].release(namespace, workload, token)
+                await self._orphans.delete_stopped(rollout, (namespace, name), workload)
+            await rollout.release(namespace, workload)
         for pod in self._pods.pods_of(namespace, name):
             if is_detached(pod.metadata.labels):
                 await self._workload_actions.attach(pod.key, pod.metadata.uid, pod.metadata.labels)

@@ -59,18 +59,29 @@ def stored_replica_sets(
     deployment: Object, replica_sets: Sequence[Object], template: Object
 ) -> list[Object]:
     """Returns the ReplicaSets to write, in order, so that each pod's successor has the template."""
-    written, marked = [], _marked(template, True)
-    for active in (each for each in replica_sets if each["spec"].get("replicas")):
-        if has_template(active, template) or has_template(active, marked):
-            continue
-        old, notes = active["spec"]["template"], active["metadata"].get("annotations") or {}
-        is_kept = any(has_template(each, old) for each in replica_sets if each is not active)
-        if not (is_kept or old == _marked(old, True)):
-            written.append(_with_annotations(_empty_replica_set(deployment, active, old), notes))
-        # Without a revision, `kubectl rollout undo` never chooses it.
-        rest = {key: value for key, value in notes.items() if key != REVISION}
-        written.append(_with_annotations(with_template(active, marked), rest))
-    return written
+    return [
+        written
+        for active in replica_sets
+        if active["spec"].get("replicas") and not has_template(active, template)
+        for written in as_old(deployment, replica_sets, active, template)
+    ]
+
+
+def as_old(
+    deployment: Object, replica_sets: Sequence[Object], active: Object, template: Object
+) -> list[Object]:
+    """Returns the ReplicaSets to write, in order, so that the active one creates pods with this
+    template, and is an old one for the controller whichever template the Deployment gets."""
+    old, notes = active["spec"]["template"], active["metadata"].get("annotations") or {}
+    if has_template(active, marked := _marked(template, True)):
+        return []
+    # Without a revision, `kubectl rollout undo` never chooses it.
+    rest = {key: value for key, value in notes.items() if key != REVISION}
+    changed = _with_annotations(with_template(active, marked), rest)
+    is_kept = any(has_template(each, old) for each in replica_sets if each is not active)
+    if is_kept or old == _marked(old, True):
+        return [changed]
+    return [_with_annotations(_empty_replica_set(deployment, active, old), notes), changed]
 
 
 def missing_replica_set(deployment: Object, replica_sets: Sequence[Object]) -> list[Object]:

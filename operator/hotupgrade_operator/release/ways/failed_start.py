@@ -26,6 +26,7 @@ from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import HistoryEntry
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
+from hotupgrade_operator.objects.records.hold import HoldState
 from hotupgrade_operator.objects.records.revision_labels import REVISION_HASH
 from hotupgrade_operator.release.delivery.table import is_gated, may_roll
 from hotupgrade_operator.release.model.actions import ReplacePods
@@ -73,10 +74,13 @@ def replacements(
 ) -> list[ReplacePods]:
     """Chooses the failed pods to delete. With `goes_back`, new pods get the good version. With
     `rolls`, this plan ends the hold."""
-    record = wanted.seen.workload.hold.record
-    if wanted.delivery.may_overlap or not (record and may_roll(wanted.spec)):
+    hold = wanted.seen.workload.hold
+    is_stale = rolls and hold.state is HoldState.STALE  # the webhook has missed the next image
+    if wanted.delivery.may_overlap or not ((hold.record or is_stale) and may_roll(wanted.spec)):
         return []
     pods = [pod for pod in wanted.pods if pod.is_live and not pod.ready]
+    if is_stale:  # a successor may have that image already
+        pods = [pod for pod in pods if pod.stop or pod.origin != wanted.app.image]
     if rolls:  # a StatefulSet replaces no pod while one is not ready
         started = wanted.seen.memory.started
         touched = (p for p in pods if p.is_down or p.is_stopping_first or started.includes(p.name))

@@ -187,6 +187,8 @@ def pods_that_miss_fix(wanted: Wanted, memory: Memory, target: Target) -> set[st
     start the target, as they would have a newer template without hotupgrade."""
     if target.image or target.artifact is None or memory.update_revision != target.revision:
         return set()
+    if wanted.spec.paused or memory.paused:
+        return set()
     has_other = (pod for pod in wanted.pods if pod.committed_revision != target.revision)
     return {p.name for p in has_other if p.keeps_crashing and p.name in memory.started.pods}
 
