@@ -254,6 +254,11 @@ FOUND = (
         "StatefulSet 2 migration Image webhook repositories: fails-once stopping +0"
         " kill-operator +0 release / 9205 kill-after-write 10",
     ),
+    found(
+        "migration-fails-after-a-reboot-before-the-pod-has-its-label",
+        "Deployment 1 migration Image restarts rollbacks: broken starting +0 reboot +0.3"
+        " kill-migration +1 kill-migration / 8272 false-error 15",
+    ),
 )
 
 

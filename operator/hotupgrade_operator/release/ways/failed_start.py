@@ -192,6 +192,8 @@ def _has_started(memory: Memory, pod: AssessedPod) -> bool:
     tried = memory.unproven_images - {started.replaces}
     if pod.is_down or pod.committed_revision == started.revision or pod.origin in tried:
         return True
+    if _program_of_container(pod) not in (IMAGE_REVISION, program_of(memory.stable_revision)):
+        return True
     # After a restore, only the pod knows the image of an earlier release that has failed.
     runs_own = program_of(pod.committed_revision) in ("", IMAGE_REVISION) and not pod.running_image
     return runs_own and is_other_release(started.replaces, pod.origin)
@@ -203,7 +205,15 @@ def _is_fresh(wanted: Wanted, pod: AssessedPod) -> bool:
     if hold.is_edited or not wanted.image_of_hold or pod.origin != wanted.image_of_hold:
         return False
     has_settings = not hold.new_settings or pod.restart >= wanted.memory.restart.number
-    return has_settings and program_of(pod.committed_revision) in ("", IMAGE_REVISION)
+    programs = {program_of(pod.committed_revision), _program_of_container(pod)}
+    return has_settings and programs <= {"", IMAGE_REVISION}
+
+
+def _program_of_container(pod: AssessedPod) -> str:
+    """Returns the revision of the image that the app's container has. After a restart of the node,
+    an init container with that image may keep the pod from starting. Its agent is not asked then,
+    and its label may be behind."""
+    return pod.twin.app.version.revision if pod.twin and not pod.started else IMAGE_REVISION
 
 
 def _keeps_failing(wanted: Wanted, pod: AssessedPod) -> bool:
