@@ -208,7 +208,8 @@ CURES: dict[Id, Cures] = {
     },
     Id.ABANDONED_CONTAINER: {
         "The kubelet restarted while it started an ephemeral container: "
-        "one for a comparison or an init container, or any other three times.": ONCE
+        "one for a comparison or an init container, or any other three times. "
+        "A container that ends with its sandbox counts too.": ONCE
     },
     Id.INIT_CANNOT_START: {
         "The copy of an init container cannot start.": "Correct what the message names."

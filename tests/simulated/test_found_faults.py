@@ -259,6 +259,10 @@ FOUND = (
         "Deployment 1 migration Image restarts rollbacks: broken starting +0 reboot +0.3"
         " kill-migration +1 kill-migration / 8272 false-error 15",
     ),
+    found(
+        "ready-pod-stops-as-if-it-had-left-its-services",
+        "StatefulSet 1 stateless Path named: slow serving +0.3 restore / 4483 lose-answer 35",
+    ),
 )
 
 

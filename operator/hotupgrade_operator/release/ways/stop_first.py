@@ -327,7 +327,7 @@ def _one_by_one(wanted: Wanted, so_far: PlanSoFar, wave: int, now: datetime) -> 
         if fits or (wave and _may_stop_out_of_turn(wanted, memory, pod, now)):
             available = others
             stopping.add(pod.name)
-            chosen[pod.name] = Permit.WITHDRAW if _must_withdraw(pod, others) else Permit.START
+            chosen[pod.name] = _next_permit(pod, others)
         else:
             chosen[pod.name] = Permit.STAGE
         if rules.is_ordered and chosen[pod.name] is not Permit.START:
@@ -403,6 +403,14 @@ def _may_stop_out_of_turn(wanted: Wanted, memory: Memory, pod: AssessedPod, now:
     since = pod.readiness_changed
     is_lasting = not since or seconds_since(since, now) >= BRIEFLY_UNREADY_SECONDS
     return is_unproven or is_lasting or _has_permit(pod, Permit.WITHDRAW)
+
+
+def _next_permit(pod: AssessedPod, available: Collection[str]) -> Permit:
+    """A pod that is still ready takes its withdrawal back before it stops. Its agent would take it
+    for out of its Services, and let its clients reach the new process before that is ready."""
+    if _must_withdraw(pod, available):
+        return Permit.WITHDRAW
+    return Permit.STAGE if pod.ready and _has_permit(pod, Permit.WITHDRAW) else Permit.START
 
 
 def _must_withdraw(pod: AssessedPod, available: Collection[str]) -> bool:
