@@ -171,6 +171,8 @@ def _may_replace_pods(story: Story) -> bool:
     migrates = shape.app is App.MIGRATION
     if migrates and shape.scope is Scope.PATH:  # a reboot could leave its data to the old version
         return True
+    if migrates and Trait.REPOSITORIES in shape.traits:  # the chart's policies forbid the init run
+        return True
     restarts = {Event.EDIT} if Trait.RESTARTS in shape.traits and not migrates else set()
     has_failure = any(each.flaw.needs_fix or each.flaw.recovers for each in story.releases)
     must_roll = any(m in (Mishap.MISS_WEBHOOK, Mishap.REFUSE_REVISIONS) for m, _ in story.mishaps)

@@ -21,7 +21,7 @@ from hotupgrade_api.image_status import ImageConfig
 from hotupgrade_api.json_input import decode
 from hotupgrade_kubectl.client.proxy import is_loopback
 from hotupgrade_kubectl.command_failed import CommandFailed
-from hotupgrade_operator.for_plugin.objects import TAG, tag_of
+from hotupgrade_operator.for_plugin.objects import repository_of, tag_of
 
 T = TypeVar("T")
 
@@ -94,7 +94,7 @@ def read_config(image: str, architecture: str, environment: Mapping[str, str]) -
     name, _, digest = image.partition("@")
     try:
         with _Session() as session:
-            repository = _Repository(session, TAG.sub("", name), environment)
+            repository = _Repository(session, repository_of(name), environment)
             manifest = repository.read("manifests", digest or tag_of(name) or "latest", Manifest)
             if platform := manifest.for_linux(architecture):
                 manifest = repository.read("manifests", platform, Manifest)

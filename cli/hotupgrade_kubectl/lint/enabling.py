@@ -331,4 +331,4 @@ def _about_two_processes(facts: Facts, planned: Delivery) -> list[str]:
 
 
 def _image_name(container: objects.Container) -> str:
-    return objects.TAG.sub("", container.image.partition("@")[0]).rpartition("/")[2]
+    return objects.repository_of(container.image).rpartition("/")[2]

@@ -20,7 +20,7 @@ from hotupgrade_operator.objects.records.injection_record import read_record
 from hotupgrade_operator.objects.template_image import HARMLESS_LABELS
 from hotupgrade_operator.objects.workload import Claim, Workload
 from hotupgrade_operator.objects.workload_reader import read_workload
-from hotupgrade_operator.release.model.image_source import TAG, follows_workload, tag_of
+from hotupgrade_operator.release.model.image_source import follows_workload, repository_of, tag_of
 from hotupgrade_operator.release.validation.workload import APPS, KINDS
 
 

@@ -1,5 +1,6 @@
 """Calls the webhooks as the chart's webhook.yaml asks for, and enforces a quota of pods and the
-policies in its admission-data.yaml, admission-restored.yaml and admission-rejected.yaml."""
+policies in its admission-data.yaml, admission-restored.yaml and admission-rejected.yaml. Those
+that restrict the operator are in operator_policies.py."""
 
 import asyncio
 import base64
@@ -16,6 +17,7 @@ from hotupgrade_operator.objects.records.hold import read_hold
 from hotupgrade_operator.objects.records.revision_labels import REVISION_HASH
 from hotupgrade_operator.objects.template_image import image_of
 from tests.e2e import neighbours
+from tests.simulation.kubernetes import operator_policies
 from tests.worlds.velero import RESTORE_WEBHOOK
 
 OPERATOR, USER, KUBELET, CONTROLLER = "operator", "user", "kubelet", "controller"
@@ -62,6 +64,8 @@ class Admission:
             self._check_restored(write.namespace, after)
         if write.user == CONTROLLER and write.plural in ("pods", "replicasets") and not write.part:
             self._check_rejected(write, before, after)
+        if write.user == OPERATOR and before:
+            self._check_operator(write, before, after)
         if self.guards_revisions and write.user == OPERATOR and _changes_revision(before, after):
             raise Refusal(403, "a policy denied the request: only a controller may set a revision")
         return after
@@ -103,6 +107,16 @@ class Admission:
     def _owner(self, namespace, found):
         owner = next(iter(found["metadata"].get("ownerReferences", ())), None)
         return owner and self._objects.get(f"{owner['kind'].lower()}s", namespace, owner["name"])
+
+    def _check_operator(self, write, before, after):
+        owner = self._owner(write.namespace, before)
+        if owner and owner["kind"] == "ReplicaSet":
+            owner = self._owner(write.namespace, owner)
+        workload = owner if owner and owner["kind"] != "HotUpgrade" else None
+        if why := operator_policies.refusal(write, before, after, workload):
+            name = before["metadata"]["name"]
+            policy = "ValidatingAdmissionPolicy 'hotupgrade-operator' denied request"
+            raise Refusal(422, f'{write.plural} "{name}" is forbidden: {policy}: {why}')
 
     def _check_restored(self, namespace, pod):
         record = pod["metadata"].get("annotations", {}).get(ANNOTATION_INJECTED, "")

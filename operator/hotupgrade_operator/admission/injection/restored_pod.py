@@ -22,7 +22,7 @@ from hotupgrade_operator.objects.records import (
 from hotupgrade_operator.objects.records.image_container import PREFIX
 from hotupgrade_operator.objects.records.injection_record import record_of, with_record
 from hotupgrade_operator.objects.template_settings import TemplateSettings, with_settings
-from hotupgrade_operator.release.model.image_source import TAG
+from hotupgrade_operator.release.model.image_source import repository_of
 
 EPHEMERAL = "ephemeralContainers"
 OWNERS = (revision_owner.ANNOTATION, running_env.OWNER)
@@ -52,7 +52,7 @@ def _with_image(pod: Object, image: str) -> Object:
     app = next((each for each in spec["containers"] if each["name"] == record.container), None)
     if app is None:
         return pod
-    first, last, used = map(_repository, (record.image, image, app["image"]))
+    first, last, used = map(repository_of, (record.image, image, app["image"]))
     is_release = first != last and used in (first, last)
     names = notes.get(running_image.INIT, "").split(",")
     for each in (app, *(c for c in spec.get("initContainers") or [] if c["name"] in names)):
@@ -91,12 +91,8 @@ def trusting(pod: Object, ca_bundle: str) -> Object:
 
 def _from_same_place(image: str, first: str, present: str) -> str:
     """Keeps a mirror that the restore or a webhook has put in place of the first repository."""
-    own, named, used = map(_repository, (image, first, present))
+    own, named, used = map(repository_of, (image, first, present))
     return used + image.removeprefix(own) if own == named else image
-
-
-def _repository(image: str) -> str:
-    return TAG.sub("", image.partition("@")[0])
 
 
 def _set_variable(container: Object, name: str, value: str) -> None:

@@ -12,6 +12,7 @@ from hotupgrade_operator.objects.kube.quantity import parse_quantity
 from hotupgrade_operator.release.delivery.facts import Facts
 from hotupgrade_operator.release.delivery.overlap_checks import allocated_devices
 from hotupgrade_operator.release.model.delivery import Finding
+from hotupgrade_operator.release.model.image_source import repository_of
 
 ONLY_NEW = "so it runs only in a new pod"
 
@@ -39,6 +40,15 @@ def cannot_run(facts: Facts) -> Iterator[Finding]:
     for init in reruns.containers:
         yield from _own_fields(init)
         yield from _volumes(reruns, init)
+
+
+def other_repository(facts: Facts) -> Iterator[Finding]:
+    """The chart's admission-images.yaml would refuse the container, perhaps only after the stop.
+    The webhook holds such a change all the same, because only the hold has the former image."""
+    hold = None if facts.changed else facts.workload.hold.record
+    if hold and (before := repository_of(hold.good_image)) != repository_of(facts.app.image):
+        for init in facts.reruns.containers:
+            yield Finding(f"{init.path}.image", f"is not of the repository {before}, {ONLY_NEW}")
 
 
 def memory(facts: Facts) -> Iterator[Finding]:

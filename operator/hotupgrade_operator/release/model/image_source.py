@@ -69,12 +69,12 @@ def name_with_digest(ref: str, image_id: str) -> str:
     digest = image_digest(image_id)
     if digest and not is_of_repository(image_id, ref):
         return image_id.rpartition("://")[2]
-    return f"{TAG.sub('', ref)}@{digest}" if digest else ""
+    return f"{repository_of(ref)}@{digest}" if digest else ""
 
 
 def is_of_repository(image_id: str, ref: str) -> bool:
     """Returns whether the image ID that a node reports names the repository of `ref`."""
-    return _repository(image_id.rpartition("://")[2]) == _repository(ref)
+    return _normalized(image_id.rpartition("://")[2]) == _normalized(ref)
 
 
 def with_image_digest(ref: str, digest: str) -> str:
@@ -85,7 +85,7 @@ def with_image_digest(ref: str, digest: str) -> str:
 def name_to_pull(pinned: str, ref: str) -> str:
     """Returns `pinned`, the result of `name_with_digest` for `ref`, unless it names another
     repository. A pod may not be allowed to pull from there, so then it uses the tag."""
-    return pinned if _repository(pinned) == _repository(ref) else ref
+    return pinned if _normalized(pinned) == _normalized(ref) else ref
 
 
 def exact_name(ref: str, image_id: str) -> str:
@@ -93,10 +93,14 @@ def exact_name(ref: str, image_id: str) -> str:
     return name_to_pull(name_with_digest(ref, image_id) or ref, ref)
 
 
-def _repository(ref: str) -> str:
-    """With Docker's defaults, which the kubelet applies."""
-    name = TAG.sub("", ref.partition("@")[0])
-    return DOCKER_HUB.sub("", name)
+def repository_of(ref: str) -> str:
+    """Returns the image's name as it is written, without tag and digest."""
+    return TAG.sub("", ref.partition("@")[0])
+
+
+def _normalized(ref: str) -> str:
+    """Returns the repository with Docker's defaults, which the kubelet applies."""
+    return DOCKER_HUB.sub("", repository_of(ref))
 
 
 def followed_scope(artifact: Artifact | None) -> OciScope | None:

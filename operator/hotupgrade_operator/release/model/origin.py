@@ -14,7 +14,7 @@ from itertools import takewhile
 from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.revision import program_of
-from hotupgrade_operator.release.model.image_source import TAG, tag_of
+from hotupgrade_operator.release.model.image_source import repository_of, tag_of
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
 
 
@@ -102,4 +102,4 @@ def _equal_parts(name: str, own: str) -> int:
 
 
 def _path(ref: str) -> list[str]:
-    return TAG.sub("", ref.partition("@")[0]).split("/")
+    return repository_of(ref).split("/")

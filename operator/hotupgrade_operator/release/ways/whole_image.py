@@ -14,9 +14,9 @@ from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.records.image_container import PREFIX, ImageContainer
 from hotupgrade_operator.release.model.actions import CheckImage, TwinAction
 from hotupgrade_operator.release.model.image_source import (
-    TAG,
     image_source,
     is_of_repository,
+    repository_of,
     with_image_digest,
 )
 from hotupgrade_operator.release.model.memory import Memory
@@ -88,7 +88,7 @@ def add_check(pod: PodObservation, name: str, image: str) -> list[TwinAction]:
 
 def unique_name(ref: str, digest: str, occasion: str) -> str:
     """The kubelet's back-off is by the image's name, and it ignores the tag beside a digest."""
-    return f"{TAG.sub('', ref.partition('@')[0])}:hotupgrade-{_short_digest(occasion)}@{digest}"
+    return f"{repository_of(ref)}:hotupgrade-{_short_digest(occasion)}@{digest}"
 
 
 def _short_digest(text: str) -> str:

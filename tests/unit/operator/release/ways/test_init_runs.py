@@ -156,6 +156,18 @@ def test_only_a_new_followed_image_needs_the_charts_permission():
     ).obstacles
 
 
+def test_an_image_of_another_repository_rolls_before_any_pod_stops():
+    def why_not_hot(*images):
+        held = release("app:1")
+        for image in images:
+            held = changed(held, release(image))
+        return delivery(facts_of(spec(FOLLOWS), read(held))).why_not_hot
+
+    assert "[name=migrate].image is not of the repository app" in why_not_hot("other:1")
+    assert not why_not_hot("app:2")
+    assert not why_not_hot("other:1", "app:1")
+
+
 def test_the_first_one_that_fills_a_volume_empties_it():
     app = mounts(FILES | {"subPath": "b"}, TMP | {"subPath": "a"})
     second = other(FILES, DATA, image="app:1")

@@ -1,0 +1,73 @@
+"""The chart's policies that restrict the operator, as far as a story can run into them: its images
+(admission-images.yaml, admission-policy.yaml, admission-whole-images.yaml) and its replacements of
+pods (admission-replacements.yaml). Each function returns the message of a refusal, or None."""
+
+from hotupgrade_api.pod_layout import AGENT_CONTAINER
+from hotupgrade_api.resource import LABEL_HELD
+from hotupgrade_operator.objects.records.hold import ANNOTATION_HOLD
+from hotupgrade_operator.objects.records.image_container import PREFIX
+from hotupgrade_operator.release.model.image_source import repository_of
+
+
+def refusal(write, before, after, workload):
+    """workload: that owns the object; None if there is none."""
+    if write.plural == "pods" and write.operation == "UPDATE":
+        return _of_init_containers(before, after) or (workload and _of_app(before, after, workload))
+    if workload and write.plural == "pods" and write.operation == "DELETE":
+        return _of_deletion(before, workload)
+    if workload and write.plural == "replicasets" and write.operation == "UPDATE":
+        return _of_size(before["spec"]["replicas"], after["spec"]["replicas"], workload)
+    return None
+
+
+def _of_init_containers(before, after):
+    added = _changed(before, after, "ephemeralContainers")
+    copies = [each for each in added if each["name"].startswith(f"{PREFIX}init-")]
+    for each in (*copies, *_changed(before, after, "initContainers")):
+        if repository_of(each["image"]) != repository_of(_first_image(before)):
+            return "the operator may give an init container only an image of the app's repository"
+    return None
+
+
+def _of_app(before, after, workload):
+    if not (changed := _changed(before, after, "containers")):
+        return None
+    hold = workload["metadata"].get("annotations", {}).get(ANNOTATION_HOLD, "")
+    good = [part.partition('"')[0] for part in hold.split('"goodImage":"')[1:]]
+    present = (*workload["spec"]["template"]["spec"]["containers"], *before["spec"]["containers"])
+    named = [*good, _first_image(before), *(each["image"] for each in present)]
+    if all(any(_allows(name, each["image"]) for name in named) for each in changed):
+        return None
+    return f"the operator may set only an image that the pod or its {workload['kind']} names"
+
+
+def _of_deletion(pod, workload):
+    has_agent = any(e["name"] == AGENT_CONTAINER for e in pod["spec"].get("initContainers", ()))
+    if _is_held(workload) or (workload["kind"] == "Deployment" and not has_agent):
+        return None
+    return f"the operator may delete pods of a {workload['kind']} only while its rollout is held"
+
+
+def _of_size(had, size, deployment):
+    if size == had or (_is_held(deployment) and size <= max(deployment["spec"]["replicas"], had)):
+        return None
+    return "the operator may not scale a ReplicaSet, except up to the replicas of a held Deployment"
+
+
+def _allows(name, image):
+    digest = name.partition("@")[2]
+    return repository_of(name) == repository_of(image) and digest in ("", image.partition("@")[2])
+
+
+def _changed(before, after, field):
+    had = {each["name"]: each["image"] for each in before["spec"].get(field, ())}
+    return [each for each in after["spec"].get(field, ()) if had.get(each["name"]) != each["image"]]
+
+
+def _first_image(pod):
+    variables = (each for app in pod["spec"]["containers"] for each in app.get("env", ()))
+    return next(each["value"] for each in variables if each["name"] == "HOTUPGRADE_IMAGE")
+
+
+def _is_held(workload):
+    return LABEL_HELD in workload["metadata"].get("labels", {})
