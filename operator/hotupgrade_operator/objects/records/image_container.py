@@ -65,8 +65,12 @@ class EphemeralStatus(msgspec.Struct, frozen=True):
     def was_ended_by_node(self) -> bool:
         """Returns whether it ended with its pod's sandbox, or with a restart of the node."""
         ended = self.state.terminated or _Terminated()
-        by_signal = ended.exit_code in (KILLED, TERMINATED) and ended.reason != "OOMKilled"
+        by_signal = ended.exit_code in (KILLED, TERMINATED) and not self.was_oom_killed
         return by_signal or ended.reason == "Unknown"
+
+    @property
+    def was_oom_killed(self) -> bool:
+        return self.state.terminated is not None and self.state.terminated.reason == "OOMKilled"
 
 
 @dataclass(frozen=True)

@@ -251,10 +251,9 @@ def check_of(pod: InspectionPod, now: datetime) -> ImageContainer | None:
     if waits or not any(each and not each.exit_code for each in copied):
         is_late = seconds_since(pod.metadata.creation_timestamp, now) > START_SECONDS
         return None if is_late or status.phase == "Failed" else ImageContainer(name)
-    ended = (each.state.terminated for each in pod.statuses)
-    is_killed = any(each and each.exit_code == image_container.KILLED for each in ended)
     is_evicted = status.reason not in ("", DEADLINE_EXCEEDED)
-    if is_evicted or is_killed or any(each.was_ended_by_node for each in pod.statuses):
+    # The memory limit of this pod is not the app's, so a lack of memory says nothing either.
+    if is_evicted or any(each.was_ended_by_node or each.was_oom_killed for each in pod.statuses):
         return None
     found = next(iter(image_container.image_containers([name], status.container_statuses)), None)
     # The right to pull may come with the app's ServiceAccount.

@@ -87,6 +87,11 @@ def result_of_upgrade(memory: Memory, wanted: Wanted) -> Result:
     return result(memory.analysis)
 
 
+def is_paused(wanted: Wanted, memory: Memory) -> bool:
+    """Returns whether the spec, a request or a metric has paused the upgrade."""
+    return wanted.spec.paused or memory.paused or result_of_upgrade(memory, wanted).phase in PAUSING
+
+
 def has_begun(memory: Memory, wanted: Wanted) -> bool:
     return wanted.is_under_way(memory) and memory.update_revision == wanted.target.revision
 

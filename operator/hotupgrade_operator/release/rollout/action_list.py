@@ -38,7 +38,13 @@ from hotupgrade_operator.release.rollout.decision import (
 from hotupgrade_operator.release.rollout.start_upgrade import with_readers
 from hotupgrade_operator.release.rollout.step_share import current_share, wave_size
 from hotupgrade_operator.release.wanted import injection
-from hotupgrade_operator.release.ways import failed_start, init_runs, rolling_in_steps, stop_first
+from hotupgrade_operator.release.ways import (
+    failed_start,
+    init_runs,
+    rolling_in_steps,
+    started_version,
+    stop_first,
+)
 from hotupgrade_operator.release.ways.hot import HOT_WAYS
 from hotupgrade_operator.release.ways.missed_injection import attachments
 from hotupgrade_operator.release.ways.rolling import Replacement, after_moved_tag, is_reason
@@ -102,11 +108,11 @@ def list_actions(
     return tuple(actions)
 
 
-def started_version(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> StartedVersion:
+def next_started_version(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> StartedVersion:
     """Returns the version that may have changed data. The status and the hold both store it."""
     if goal in (Goal.HALT, Goal.KEEP):
         return so_far.memory.started
-    return StartedVersion() if goal is Goal.ROLL_BACK else stop_first.started(wanted, so_far)
+    return StartedVersion() if goal is Goal.ROLL_BACK else started_version.started(wanted, so_far)
 
 
 def _for_stop_first(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> list[Action]:
@@ -122,8 +128,8 @@ def _for_stop_first(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> list[Actio
     actions = [*failed, *(init_runs.with_app_image(wanted, each) for each in kept)]
     if rolls:
         return actions
-    started = started_version(wanted, goal, replace(so_far, actions=(*actions,)))
-    return stop_first.stored_first(wanted, actions, started, goes_back=goes_back)
+    started = next_started_version(wanted, goal, replace(so_far, actions=(*actions,)))
+    return started_version.stored_first(wanted, actions, started, goes_back=goes_back)
 
 
 def _upgrade(
@@ -200,7 +206,7 @@ def _publish_revisions(
         last = agent.revision if agent.revision and not pod.is_down else agent.committed_revision
         image = None if pod.is_stopping_first else wanted.image_to_publish(pod, last)
         has = (pod.revision_label, pod.version_annotation)
-        named = stop_first.version_to_publish(wanted, pod, last)
+        named = started_version.version_to_publish(wanted, pod, last)
         if (image, named) != (None, None) or (labels[pod.name], agent.version) != has:
             actions.append(PublishRevision(pod, labels[pod.name], agent.version, image, named))
     return actions

@@ -7,9 +7,8 @@ from dataclasses import dataclass
 from datetime import datetime
 from enum import Enum
 
-from hotupgrade_operator.release.model import metric_results
 from hotupgrade_operator.release.model.memory import Memory
-from hotupgrade_operator.release.model.metric_results import result_of_upgrade
+from hotupgrade_operator.release.model.metric_results import is_paused
 from hotupgrade_operator.release.model.resolution import PullingInNewPod
 from hotupgrade_operator.release.model.revisions import REJECTED, Target, entry, stable
 from hotupgrade_operator.release.model.standing import Standings
@@ -20,7 +19,7 @@ from hotupgrade_operator.release.rollout.rejection import Rejection, find_reject
 from hotupgrade_operator.release.ways import rolling, rolling_in_steps
 from hotupgrade_operator.release.ways.missed_injection import find_replacement
 from hotupgrade_operator.release.ways.rolling import Fallback, Replacement
-from hotupgrade_operator.release.ways.stop_first import created_with, keeps_failed_version
+from hotupgrade_operator.release.ways.started_version import created_with, keeps_failed_version
 
 
 class Goal(Enum):
@@ -59,9 +58,7 @@ def decide(wanted: Wanted, memory: Memory, standings: Standings, now: datetime) 
         return Decision(goal, target, rejection, waits)
     if not wanted.is_accepted:
         return Decision(Goal.KEEP, wanted.target, waits_for_rollout=waits)
-    analysis = result_of_upgrade(memory, wanted)
-    paused = wanted.spec.paused or memory.paused or analysis.phase in metric_results.PAUSING
-    goal = Goal.WAIT if paused or waits else Goal.UPGRADE
+    goal = Goal.WAIT if is_paused(wanted, memory) or waits else Goal.UPGRADE
     return Decision(goal, wanted.target, waits_for_rollout=waits)
 
 

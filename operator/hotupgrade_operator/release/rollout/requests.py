@@ -22,7 +22,7 @@ from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout import steps, waves
 from hotupgrade_operator.release.rollout.stable_versions import named, stable_revisions
 from hotupgrade_operator.release.wanted.restart import why_no_restart
-from hotupgrade_operator.release.ways.stop_first import allow_going_back
+from hotupgrade_operator.release.ways.started_version import allow_going_back
 
 MOST_CHARACTERS = 200
 MIGRATED = ", but not data that this one may have migrated"

@@ -24,7 +24,7 @@ from hotupgrade_operator.release.model.standings import find_standings
 from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.ways.failed_start import resumed
 from hotupgrade_operator.release.ways.rolling_in_steps import unproven
-from hotupgrade_operator.release.ways.stop_first import misses_pods, with_unnoted_start
+from hotupgrade_operator.release.ways.started_version import misses_pods, with_unnoted_start
 
 
 def current_memory(wanted: Wanted, now: datetime) -> Memory:

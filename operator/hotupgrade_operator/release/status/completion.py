@@ -23,7 +23,7 @@ from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.status.pod_problems import other_image, problem_of
 from hotupgrade_operator.release.status.upgrade_records import running
 from hotupgrade_operator.release.ways.rolling import STUCK
-from hotupgrade_operator.release.ways.stop_first import misses_pods
+from hotupgrade_operator.release.ways.started_version import misses_pods
 
 
 def is_complete(wanted: Wanted, after: HotUpgradeStatus, plan: Plan, now: datetime) -> bool:

@@ -34,7 +34,7 @@ from hotupgrade_operator.release.model.revisions import Target, last_accepted
 from hotupgrade_operator.release.model.stability import is_stable
 from hotupgrade_operator.release.model.standing import Standing
 from hotupgrade_operator.release.model.wanted import Wanted
-from hotupgrade_operator.release.rollout.action_list import started_version
+from hotupgrade_operator.release.rollout.action_list import next_started_version
 from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, MOVES_PODS, Goal
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.rollout.pod_counts import flipped, pods_in_flight, reports_failure
@@ -50,7 +50,7 @@ from hotupgrade_operator.release.status.upgrade_facts import image_version
 from hotupgrade_operator.release.status.upgrade_records import running
 from hotupgrade_operator.release.status.upgrades import with_upgrades
 from hotupgrade_operator.release.wanted.spec_in_force import encode_spec
-from hotupgrade_operator.release.ways import missed_injection, rolling, stop_first
+from hotupgrade_operator.release.ways import missed_injection, rolling, started_version, stop_first
 from hotupgrade_operator.release.ways.failed_start import halted_template
 from hotupgrade_operator.release.ways.keeper import has_check_pods
 from hotupgrade_operator.release.ways.rolling import Replacement
@@ -86,7 +86,7 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
         failed_pods=_with_since(before, failed_pods(plan)[:MAX_FAILED_PODS], time),
         connections=connections(wanted, plan.target.revision),
         gap=stop_first.gap(wanted.pods),
-        started=started_version(wanted, plan.goal, so_far),
+        started=next_started_version(wanted, plan.goal, so_far),
         preflight=preflight(wanted, plan),
         weights=weights(plan),
         fallback_revision=_fallback_revision(wanted, plan),
@@ -115,7 +115,7 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
         progressed_at=_progressed_at(before, after, time, moving),
         awaits_last_pod=completion.awaits_last_pod(wanted, after, complete),
     )
-    replaces = plan.fallback or stop_first.misses_pods(wanted, after)
+    replaces = plan.fallback or started_version.misses_pods(wanted, after)
     if plan.goal not in AFTER_REJECTION and not replaces and is_stable(after, plan.standings):
         target = _with_base_digest(plan)
         after = history.became_stable(after, target, time, wanted.spec.revision_history_limit)
@@ -131,7 +131,7 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
         ],
         phase=phase(wanted, plan, contents, complete).value,
         delivery=delivery_status(wanted, after, plan, contents),
-        data_revision=stop_first.data_revision(wanted, after),
+        data_revision=started_version.data_revision(wanted, after),
         stable_name=_stable_name(after),
         wanted_name=_wanted_name(wanted, after),
     )

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from hotupgrade_api import init_run
 from hotupgrade_operator.release.model.wanted import Wanted
-from hotupgrade_operator.release.ways.stop_first import pods_that_miss_fix
+from hotupgrade_operator.release.ways.started_version import pods_that_miss_fix
 
 
 def with_cause(wanted: Wanted, message: str) -> str:

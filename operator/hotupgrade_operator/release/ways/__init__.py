@@ -4,7 +4,8 @@ side_by_side.py  a second process in the app's container, with image_comparison.
 twin.py          a second process in a second container
 keeper.py        the same container only keeps the sockets of an app that stops first
 whole_image.py   what these two share
-stop_first.py    no second process: the order of the pods, and what stays after a failure
+stop_first.py    no second process: the order of the pods
+started_version.py  the version that may have changed data, which no older one may follow
 failed_start.py  a version fails after the stop: a fresh pod, the halt, and its end
 init_runs.py     runs init containers again, before a hot way starts the process
 rolling.py       new pods
