@@ -83,5 +83,7 @@ def test_no_story_ends_worse_than_in_plain_kubernetes(stage, request):
         ended.append(result)
     print(*(f"{each}: {verdicts[each]}" for each in Verdict), f"logs: {LOGS}", sep="; ")
     if enabled and number("COMPARE", 0):
-        compare_with_simulation(stage, [each for each in ended if isinstance(each.story, Story)])
+        # The simulation lacks the kills that a story gets from the others.
+        alone = (e for e in ended if isinstance(e.story, Story) and not e.story.disturbs_others)
+        compare_with_simulation(stage, list(alone))
     assert not verdicts[Verdict.FAILED]

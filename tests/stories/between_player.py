@@ -14,10 +14,18 @@ from tests.stories import accidents
 from tests.stories.between import Between, Incident, Probe
 from tests.stories.between_workload import FAILURES_OF_LIVENESS, PERIOD_SECONDS
 from tests.stories.cluster_stage import ClusterStage
-from tests.stories.comparison import Expected, Failed, View, differences, hidden_during_a_start
+from tests.stories.comparison import (
+    Expected,
+    Failed,
+    View,
+    differences,
+    hidden_during_a_start,
+    without_agent_restarts,
+)
 from tests.stories.judge import Entry, Faults, Rule, data_faults
 from tests.stories.player import Played, timeline
 from tests.stories.side import Side
+from tests.stories.story import Scope
 
 # A state must last so long: a probe that fails wrongly has had its effect by then.
 REST_SECONDS = PERIOD_SECONDS * (FAILURES_OF_LIVENESS + 1)
@@ -40,6 +48,7 @@ class BetweenPlayer:
         self._sides = (self._tested, self._plain)
         self._version = 1
         self._restarts = story.failed_starts  # of the first plain pod
+        self._liveness_restarts = 0  # of that pod since the last release, with scope Image
         self._history: set[tuple[str, Entry]] = set()
         self._notes: list[tuple[float, str]] = []
 
@@ -76,6 +85,7 @@ class BetweenPlayer:
             case Incident.CRASH | Incident.EXIT | Incident.OUT_OF_MEMORY:
                 self._end_app(incident, REQUESTS[incident])
             case Incident.HANG:
+                self._liveness_restarts += self._story.shape.scope is Scope.IMAGE
                 self._end_app(incident, "/hang" + "?closed" * (self._story.probe is Probe.TCP))
             case Incident.LOSE_ROUTE:
                 self._lose_route()
@@ -96,7 +106,7 @@ class BetweenPlayer:
         self._until("the release ends", lambda: all(s.serves(self._version) for s in self._sides))
         time.sleep(REST_SECONDS)  # the kubelet reports the release's own restarts late
         self._each(lambda side: side.adopt_pods(keeps_restarts=False))
-        self._restarts = 0
+        self._restarts = self._liveness_restarts = 0
         if tested.enabled and tested.uids != before:
             raise Differs({Rule.SAME_PODS: "the release was not hot"})
         self._compare("the release", Expected(0))
@@ -114,6 +124,8 @@ class BetweenPlayer:
             for side in self._sides:
                 routes.enter_context(accidents.lost_route(side.first_pod().address))
             self._restarts += self._story.restarts_without_route
+            if self._story.shape.scope is Scope.IMAGE:
+                self._liveness_restarts += self._story.restarts_without_route
             is_unnoticed = self._story.probe is Probe.EXEC
             expected = Expected(self._restarts, ready=is_unnoticed, is_reachable=False)
             self._compare(Incident.LOSE_ROUTE, expected)
@@ -176,6 +188,8 @@ class BetweenPlayer:
         deadline = time.monotonic() + seconds
         while True:
             view = until("the API server answers", side.view)
+            if side.enabled:
+                view = without_agent_restarts(view, self._liveness_restarts)
             self._read_history()
             if accepts(view) or time.monotonic() > deadline:
                 return view

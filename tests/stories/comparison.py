@@ -1,7 +1,7 @@
 """Pure: what Kubernetes and clients see of a workload, and how that differs from a plain one."""
 
 from collections.abc import Callable, Iterator, Sequence, Set
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import NamedTuple
 
@@ -102,6 +102,15 @@ def differences(enabled: View, plain: View, later: Set[Rule] = frozenset()) -> F
     """With the first evidence of each. later: these rules are left to the next comparison."""
     found = [(rule, seen) for rule, seen in _differences(enabled, plain) if rule not in later]
     return dict(reversed(found))
+
+
+def without_agent_restarts(view: View, most: int) -> View:
+    """With scope Image, a restart for the liveness probe may also restart the agent's container:
+    docs/pods.md. most: how many such restarts the first pod has had."""
+    if not (view.pods and (first := view.pods[0])):
+        return view
+    first = replace(first, other_restarts=max(first.other_restarts - most, 0))
+    return replace(view, pods=(first, *view.pods[1:]))
 
 
 def hidden_during_a_start(story: Between) -> frozenset[Rule]:

@@ -132,6 +132,9 @@ class Player:
         kept = self._first & self._pod_uids()
         replaced = len(self._first - kept) * self._enabled
         found = self.faults(error, replaced) | (more or {})
+        for each in self._status().get("upgrades", ()):
+            if each.get("cause"):
+                self._note(f"{each.get('version')}: {each['cause']}: {each.get('message')}")
         log = self._timeline() + (f"\n\n{self.site.diagnostics()}" if found else "")
         writes = len(self.site.data().acknowledged)
         return Played(found, len(kept), writes, self._missed, log, self.site.answers())

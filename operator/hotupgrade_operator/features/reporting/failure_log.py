@@ -26,6 +26,7 @@ MAX_CHARACTERS = 16_000
 LATE_SECONDS = 0.5  # a line gets its time when the container runtime reads it
 OF_LAUNCHER = '{"component":"launcher"'
 ROLLED_BACK = '"taken back"'  # the launcher's event
+STARTED = '"event":"started"'
 BEFORE = timedelta(seconds=60)  # shows what the old process usually writes
 WORD_WITH_DIGIT = re.compile(r"(?<![\w.:/+-])(?=[A-Za-z_.:/+-]*\d)[\w.:/+-]+")
 # With other reasons, no new process has run.
@@ -75,6 +76,10 @@ def with_lines(
 ) -> FailureLog:
     """Picks the unusual lines of the time `during` the upgrade, by those from `before` it."""
     since, until = map(datetime.fromisoformat, (log.since, log.until))
+    # After a stop, the previous version starts again at once, and its lines are not the cause.
+    ended = until - timedelta(seconds=LATE_SECONDS)
+    starts = (each.time for each in during if OF_LAUNCHER in each.text and STARTED in each.text)
+    until = min([until, *(time for time in starts if time > ended)])
     usual = _usual([line.text for line in before if line.time < since])
     texts = [
         text

@@ -111,6 +111,39 @@ def test_hook_waits_after_a_crash_until_the_probe_passes(tmp_path):
     assert seen == [("/ready?a", ["shop"], "a: b")] * len(codes)
 
 
+@contextmanager
+def agent_container(folder):
+    env = {"HOTUPGRADE_SOCKET": str(folder / "l.sock"), "HOTUPGRADE_TWIN_SOCKET": "twin"}
+    words = [launcher_binary(), "supervise", "--", "sleep", FOR_EVER]
+    with subprocess.Popen(words, env=os.environ | env, stderr=subprocess.DEVNULL) as process:
+        try:
+            until("the supervisor runs", (folder / "agent.lock").exists)
+            yield process
+        finally:
+            process.terminate()
+
+
+def test_hook_ends_the_agents_container_if_the_kubelet_has_restarted_a_slow_app(tmp_path):
+    words = ("hook", "--ready", str(free_port()), f"--limit={FOR_EVER}")
+    with launcher(tmp_path, "alone"), agent_container(tmp_path) as agent:
+        assert run(tmp_path, *words) == (0, "")
+        (tmp_path / "stopped").touch()
+        assert run(tmp_path, *words) == (0, "")
+        assert agent.wait(DEADLINE_SECONDS) == 0
+    assert not (tmp_path / "stopped").exists()
+
+
+@pytest.mark.parametrize(("part", "was_stopped"), [("alone", False), ("taking", True)])
+def test_agents_container_stays_after_a_crash_and_in_an_upgrade(tmp_path, part, was_stopped):
+    words = ("hook", "--ready", str(free_port()), "--limit=3")
+    with launcher(tmp_path, part), agent_container(tmp_path) as agent:
+        assert run(tmp_path, *words) == (0, "")
+        if was_stopped:
+            (tmp_path / "stopped").touch()
+        assert run(tmp_path, *words) == (0, "")
+        assert agent.poll() is None
+
+
 def test_hook_succeeds_at_its_limit(tmp_path):
     words = ("hook", "--ready", str(free_port()), "--limit=1")
     with launcher(tmp_path, "alone") as asked:
