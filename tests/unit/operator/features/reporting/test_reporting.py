@@ -129,3 +129,10 @@ def test_a_json_record_is_one_line_with_stable_keys():
     assert found.pop("message").startswith(r"a\n\udc80")
     named = {"namespace": "shop", "hotUpgrade": "web", "upgrade": 2}
     assert found == {"level": "warning", "component": "operator", "logger": "x", **named}
+
+
+def test_lines_of_the_version_that_starts_after_the_failure_are_left_out():
+    started = '{"component":"launcher","event":"started"}'
+    timed = [(1, started), (9.4, "v2 fails"), (9.6, started), (9.7, "v1 opens")]
+    lines = [Line(START + timedelta(seconds=at), text) for at, text in timed]
+    assert with_lines(LOG, [], lines, 5).lines == ["v2 fails"]
