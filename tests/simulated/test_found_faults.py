@@ -263,6 +263,10 @@ FOUND = (
         "ready-pod-stops-as-if-it-had-left-its-services",
         "StatefulSet 1 stateless Path named: slow serving +0.3 restore / 4483 lose-answer 35",
     ),
+    found(
+        "failed-pod-starts-once-more-beside-its-successor",
+        "Deployment 1 database Image webhook rollbacks: slow; broken / 90 kill-before-write 16",
+    ),
 )
 
 

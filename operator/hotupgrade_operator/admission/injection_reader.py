@@ -9,10 +9,12 @@ from typing import Any, TypeVar
 
 import msgspec
 
+from hotupgrade_api import clock
 from hotupgrade_api.agent_messages import BootConfig
 from hotupgrade_api.handoff import GoBack, Overlap
 from hotupgrade_api.resource import HotUpgradeSpec, WorkloadRef
 from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_operator.admission.holds.recreated_workload import ExistingPod
 from hotupgrade_operator.admission.injection import eligibility, twin_container
 from hotupgrade_operator.admission.injection.boot_config import (
     boot_config,
@@ -20,6 +22,7 @@ from hotupgrade_operator.admission.injection.boot_config import (
     unknown_to_status,
 )
 from hotupgrade_operator.admission.injection.inputs import NO_RESTART, Injection
+from hotupgrade_operator.admission.predecessor import ending_pod
 from hotupgrade_operator.clients.api.call import ApiError, api_call
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.features.analysis.validation import analysis_problem
@@ -73,10 +76,11 @@ class InjectionReader:
             kubernetes=support.kubernetes,
         )
         status = resource.read_status() if resource else HotUpgradeStatus()
-        adopted, planned, owners = await asyncio.gather(
+        adopted, planned, owners, ending = await asyncio.gather(
             self._adopted(namespace, found.spec.workload_ref, pod),
             self._delivery(key, found, pod),
             self._owners(namespace, found.spec, status, pod),
+            self._ending_pod(key, found.spec, status),
         )
         noted = next((each.data_version for each in owners if each and each.found), None)
         restored = unknown_to_status(noted, status, pod, eligibility.app_image(pod, found.spec))
@@ -89,7 +93,17 @@ class InjectionReader:
             not_member=adopted is not None and not eligibility.is_member(pod, ref, adopted),
             stop_first=not planned.may_overlap,
             has_peers=planned.has_peers,
+            predecessor=ending if planned.rules.recreates else "",
         )
+
+    async def _ending_pod(
+        self, key: ObjectKey, spec: HotUpgradeSpec, status: HotUpgradeStatus
+    ) -> str:
+        """Looks only while a version that may have changed the data is not stable."""
+        if spec.workload_ref.kind != "Deployment" or not status.started.revision:
+            return ""
+        pods = await self._read(("pods", *key), partial(self._cluster.list_pods, key, ExistingPod))
+        return ending_pod(pods or (), clock.now())
 
     async def _owners(
         self, namespace: str, spec: HotUpgradeSpec, status: HotUpgradeStatus, pod: dict[str, Any]

@@ -25,6 +25,7 @@ from hotupgrade_operator.admission.injection import inject, restored_pod, twin_c
 from hotupgrade_operator.admission.injection.app_command import CommandUnknown
 from hotupgrade_operator.admission.injection.eligibility import NotInjected
 from hotupgrade_operator.admission.injection_reader import InjectionReader
+from hotupgrade_operator.admission.predecessor import PredecessorEnds
 from hotupgrade_operator.admission.restored_replica_set import RestoreWebhook
 from hotupgrade_operator.clients.certs.certificates import Identity
 from hotupgrade_operator.clients.cluster import Cluster
@@ -122,9 +123,10 @@ class Webhook:
             operations = inject.pod_patch(request.object, after)
             result = "refused" if warning else "injected" if operations else "unchanged"
         except CommandUnknown as error:
-            await asyncio.sleep(began + DENIAL_SECONDS - clock.monotonic())
-            why = f"hotupgrade reads the command of {error.record.image}: try again in some seconds"
-            return admission_review.denied(request, why)
+            why = f"hotupgrade reads the command of {error.record.image}"
+            return await _denied_for_now(request, why, began)
+        except PredecessorEnds as error:
+            return await _denied_for_now(request, str(error), began)
         except asyncio.CancelledError:
             log.warning("cannot inject a pod of %s in time: the caller has gone", request.namespace)
             metrics.INJECTIONS.labels("error").inc()
@@ -142,7 +144,7 @@ class Webhook:
 
         Writes nothing to the API server, because any client in the cluster can call the webhook.
         The reconcile reads the pod's annotation, and writes status and Event. Raises
-        CommandUnknown if the pod is to wait.
+        CommandUnknown or PredecessorEnds if the pod is to wait.
         """
         pod = restored_pod.as_new(request.object)
         name = pod["metadata"]["labels"][LABEL_NAME]
@@ -158,6 +160,8 @@ class Webhook:
             if _is_trial(request):
                 return inject.inject(pod, replace(injection, suspended="")), ""
             without_spec, not_member = not injection.uid, injection.not_member
+            if injection.predecessor and pod["metadata"].get("ownerReferences") and not not_member:
+                raise PredecessorEnds(f"pod {injection.predecessor} may still write the data")
             is_restored = is_whole and bool(record_of(saved).container)
             if without_spec and is_restored and inject.fits(saved, injection.limit_ranges):
                 saved = restored_pod.trusting(saved, self._ca_bundle)
@@ -189,6 +193,11 @@ class Webhook:
         if since is None and self._waiting_since.count() < MOST_WAITING:
             self._waiting_since.put(key, since := now)
         return since is not None and now - since < COMMAND_SECONDS
+
+
+async def _denied_for_now(request: Request, why: str, began: float) -> web.Response:
+    await asyncio.sleep(began + DENIAL_SECONDS - clock.monotonic())
+    return admission_review.denied(request, f"{why}: try again in some seconds")
 
 
 def _is_trial(request: Request) -> bool:

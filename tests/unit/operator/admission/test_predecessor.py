@@ -1,0 +1,25 @@
+from datetime import UTC, datetime
+
+import msgspec
+import pytest
+
+from hotupgrade_operator.admission.holds.recreated_workload import ExistingPod
+from hotupgrade_operator.admission.predecessor import ending_pod
+
+NOW = datetime(2026, 1, 1, 0, 1, tzinfo=UTC)
+
+
+@pytest.mark.parametrize(
+    ("kind", "end_of_grace", "is_awaited"),
+    [
+        ("ReplicaSet", "2026-01-01T00:01:30Z", True),
+        ("ReplicaSet", "2026-01-01T00:00:55Z", True),
+        ("ReplicaSet", "2026-01-01T00:00:00Z", False),
+        ("ReplicaSet", "", False),
+        ("Job", "2026-01-01T00:01:30Z", False),
+    ],
+)
+def test_a_deleted_replica_is_awaited_for_its_grace_period(kind, end_of_grace, is_awaited):
+    meta = {"name": "a", "deletionTimestamp": end_of_grace, "ownerReferences": [{"kind": kind}]}
+    pod = msgspec.convert({"metadata": meta}, ExistingPod)
+    assert ending_pod([pod], NOW) == "a" * is_awaited
