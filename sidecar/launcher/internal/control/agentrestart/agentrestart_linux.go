@@ -73,7 +73,8 @@ func NewOffer(socket string, now time.Time) *Offer {
 	file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL, 0o444)
 	if errors.Is(err, os.ErrExist) { // this container is a restart
 		from = now.Add(backOffReset)
-		file, err = os.Open(path)
+		// The app can write this folder, and a pipe there would keep the agent from starting.
+		file, err = os.OpenFile(path, unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	}
 	if err != nil {
 		return nil
