@@ -128,12 +128,14 @@ CURES: dict[Id, Cures] = {
         f"{INIT} has a `subPath`.": "Mount the whole volume there.",
         f"{INIT} fills an `emptyDir` that the app mounts with `subPathExpr` or a nested "
         "`subPath`.": "Use a plain name as the `subPath`.",
-        f"{INIT} gets an image of another repository. The chart's policies let the operator run "
-        "only the pod's own repository there.": ONCE,
         f"{INIT} is a native sidecar, has a device, or writes an `ephemeral` volume.": OWN_IMAGE,
         f"{INIT} writes a volume that it shares with a container that does not run again: a "
         "sidecar, or an init container with another image. Sharing with an earlier init container "
         "counts only for an `emptyDir`.": OWN_IMAGE,
+    },
+    Id.INIT_REPOSITORY: {
+        f"{INIT} gets an image of another repository. The chart's policies let the operator run "
+        "only the pod's own repository there.": ONCE,
     },
     Id.INIT_MEMORY: {
         f"{INIT} does not fit beside the old process in the pod's memory limit.": (

@@ -133,7 +133,7 @@ CHECKS = (
     Check(workload_checks.prepared_files, Id.INIT_PREPARES_FILES, Report.POD_START),
     Check(init_checks.not_allowed, Id.INIT_NOT_ALLOWED, Report.POD_START),
     Check(init_checks.cannot_run, Id.INIT_CANNOT_RUN, Report.POD_START),
-    Check(init_checks.other_repository, Id.INIT_CANNOT_RUN),
+    Check(init_checks.other_repository, Id.INIT_REPOSITORY),
     Check(init_checks.memory, Id.INIT_MEMORY, Report.POD_START, excludes=OVERLAPPING),
     Check(workload_checks.stop_signal, Id.UNKNOWN_STOP_SIGNAL, Report.STOP_SIGNAL),
     Check(workload_checks.ports, Id.SCTP_PORT, Report.PORTS),

@@ -63,6 +63,7 @@ class CauseId(StrEnum):
     INIT_PREPARES_FILES = "init-prepares-files", "an init container prepares its files"
     INIT_NOT_ALLOWED = "init-not-allowed", "an init container needs images.whole"
     INIT_CANNOT_RUN = "init-cannot-run", "an init container cannot run again"
+    INIT_REPOSITORY = "init-repository", "an init container has another repository"
     INIT_MEMORY = "init-memory", "an init container lacks memory"
     INIT_MIGRATES = "init-migrates", "an init container migrates its data"
     CONTAINER_CANNOT_RESTART = "container-cannot-restart", "its container cannot restart alone"
