@@ -78,7 +78,7 @@ func mainHook(args []string) int {
 			return probe.Passes(s)
 		}
 		first, deadline := start.Add(seconds(*delay)), start.Add(seconds(*limit))
-		if !agentrestart.TakeStop(socket) || !isReadyOrProbedAnew(socket, passes, first) {
+		if !agentrestart.TakeStop(socket) || !awaitReadyOrResetProbe(socket, passes, first) {
 			awaitReady(socket, passes, first, deadline)
 		}
 	}
@@ -120,9 +120,9 @@ func stillServes(socket string) bool {
 // A readiness probe gets the launcher's status, and the time that it may take.
 type readyCheck func(s *protocol.LauncherStatus, left time.Duration) bool
 
-// isReadyOrProbedAnew is for a restart that the kubelet has not reported: see the package agentrestart. It reports whether the
+// awaitReadyOrResetProbe is for a restart that the kubelet has not reported: see the package agentrestart. It reports whether the
 // hook can end. A launcher that is slow to answer may be a part of an upgrade, which must leave the pod ready.
-func isReadyOrProbedAnew(socket string, passes readyCheck, first time.Time) bool {
+func awaitReadyOrResetProbe(socket string, passes readyCheck, first time.Time) bool {
 	if awaitReady(socket, passes, first, time.Now().Add(quickStart)) {
 		return true
 	}

@@ -2,9 +2,8 @@
 (admission-images.yaml, admission-policy.yaml, admission-whole-images.yaml) and its replacements of
 pods (admission-replacements.yaml). Each function returns the message of a refusal, or None."""
 
-from hotupgrade_api.pod_layout import AGENT_CONTAINER
-from hotupgrade_api.resource import LABEL_HELD
-from hotupgrade_operator.objects.records.hold import ANNOTATION_HOLD
+from hotupgrade_api.pod_layout import AGENT_CONTAINER, ENV_IMAGE
+from hotupgrade_operator.objects.records.hold import ANNOTATION_HOLD, is_labelled
 from hotupgrade_operator.objects.records.image_container import PREFIX
 from hotupgrade_operator.release.model.image_source import repository_of
 
@@ -43,13 +42,15 @@ def _of_app(before, after, workload):
 
 def _of_deletion(pod, workload):
     has_agent = any(e["name"] == AGENT_CONTAINER for e in pod["spec"].get("initContainers", ()))
-    if _is_held(workload) or (workload["kind"] == "Deployment" and not has_agent):
+    if is_labelled(workload) or (workload["kind"] == "Deployment" and not has_agent):
         return None
     return f"the operator may delete pods of a {workload['kind']} only while its rollout is held"
 
 
 def _of_size(had, size, deployment):
-    if size == had or (_is_held(deployment) and size <= max(deployment["spec"]["replicas"], had)):
+    if size == had or (
+        is_labelled(deployment) and size <= max(deployment["spec"]["replicas"], had)
+    ):
         return None
     return "the operator may not scale a ReplicaSet, except up to the replicas of a held Deployment"
 
@@ -66,8 +67,4 @@ def _changed(before, after, field):
 
 def _first_image(pod):
     variables = (each for app in pod["spec"]["containers"] for each in app.get("env", ()))
-    return next(each["value"] for each in variables if each["name"] == "HOTUPGRADE_IMAGE")
-
-
-def _is_held(workload):
-    return LABEL_HELD in workload["metadata"].get("labels", {})
+    return next(each["value"] for each in variables if each["name"] == ENV_IMAGE)

@@ -87,7 +87,7 @@ func (s *supervisor) run() int {
 			s.start()
 		case <-tick.C:
 			if s.offer.IsRequested(time.Now()) {
-				logging.Event("the container ends", "why", "the kubelet has restarted the app, so its readiness probe must begin anew")
+				logging.Event("exiting", "why", "the kubelet restarted the app; restarting this container resets the readiness probe")
 				s.kill()
 				return 0
 			}
