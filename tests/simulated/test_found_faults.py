@@ -267,6 +267,10 @@ FOUND = (
         "failed-pod-starts-once-more-beside-its-successor",
         "Deployment 1 database Image webhook rollbacks: slow; broken / 90 kill-before-write 16",
     ),
+    found(
+        "interrupted-start-of-the-twin-rejects-the-version",
+        "Deployment 3 stateless Image: good starting +0 kill-kubelet / 6449",
+    ),
 )
 
 

@@ -18,7 +18,7 @@ from hotupgrade_operator.objects.kube.pod_status import ContainerStatus
 from hotupgrade_operator.objects.kube.quantity import parse_quantity
 from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
 from hotupgrade_operator.objects.pod import Pod
-from hotupgrade_operator.objects.records.image_container import NOT_CREATED
+from hotupgrade_operator.objects.records.image_container import BUSY_RUNTIME, NOT_CREATED
 
 # The kubelet's back-off: https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/
 FIRST_BACK_OFF_SECONDS, MOST_BACK_OFF_SECONDS = 10, 300
@@ -26,7 +26,7 @@ BACK_OFF_FORGOTTEN_SECONDS = 660
 MOST_NAMES = 64
 CLOCK_SECONDS = 2  # times in a status are whole seconds, and of another machine
 READY_AGAIN_SECONDS = 5  # after its start, a container without probes is reported ready by then
-CANNOT_START = frozenset({*NOT_CREATED, *NOT_PULLED, "StartError", "CrashLoopBackOff"})
+START_FAILED = frozenset({*NOT_CREATED, "StartError", "CrashLoopBackOff"})
 
 
 class Changes(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
@@ -65,6 +65,13 @@ class Container:
     millicores: int = 0
     pulls_always: bool = False
     notices_cpu_request: bool = False
+
+    @property
+    def cannot_start(self) -> bool:
+        """A start that the kubelet's end or a slow runtime has interrupted does not count. The
+        kubelet repeats it, so it must not reject a good version."""
+        reason, is_interrupted = self.status.reason, BUSY_RUNTIME.search(self.status.runtime_error)
+        return reason in NOT_PULLED or (reason in START_FAILED and not is_interrupted)
 
 
 @dataclass(frozen=True)

@@ -26,7 +26,7 @@ from hotupgrade_api.twin import ContainerVersion, Role
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.records.image_container import ImageContainer
 from hotupgrade_operator.objects.records.inspection import InspectionPod
-from hotupgrade_operator.objects.twin_pod import CANNOT_START, ImageChange, TwinPod
+from hotupgrade_operator.objects.twin_pod import ImageChange, TwinPod
 from hotupgrade_operator.release.model.actions import (
     Action,
     ChangeImage,
@@ -171,7 +171,7 @@ def start_problem(pod: PodObservation, now: datetime) -> str:
     if app.version.upgrade != progress.id:
         check = check_for(pod, progress.id)
         return f"the image cannot start: {check.problem}" if check and check.cannot_start else ""
-    is_down = progress.awaits is not None and app.status.reason in CANNOT_START
+    is_down = progress.awaits is not None and app.cannot_start
     if is_down and seconds_since(twin.changes.at, now) >= STATUS_SECONDS:
         return f"container {app.name} cannot start: {app.status.reason}"
     return ""

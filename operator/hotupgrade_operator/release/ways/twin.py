@@ -16,7 +16,7 @@ from hotupgrade_api.resource_status import ResolvedImage
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.twin import ContainerVersion, Part, Role
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
-from hotupgrade_operator.objects.twin_pod import CANNOT_START, ImageChange, TwinPod
+from hotupgrade_operator.objects.twin_pod import ImageChange, TwinPod
 from hotupgrade_operator.release.delivery.table import image_obstacle
 from hotupgrade_operator.release.model.actions import (
     Action,
@@ -164,8 +164,8 @@ def _start_problem(pod: PodObservation, target: Target, now: datetime) -> str:
         return ""
     twin = pod.twin.twin
     if twin.version.upgrade == progress.id:
-        is_down = twin.status.reason in CANNOT_START
-        return f"container {twin.name} cannot start: {twin.status.reason}" if is_down else ""
+        why = f"container {twin.name} cannot start: {twin.status.reason}"
+        return why if twin.cannot_start else ""
     source = image_source(target.artifact)
     check = whole_image.last_check(
         pod, Image(target.image, image_digest(source.ref) if source else ""), progress.id, now

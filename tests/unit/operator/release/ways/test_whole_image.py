@@ -9,10 +9,12 @@ from hotupgrade_api.agent_messages import PodState
 from hotupgrade_api.launcher_messages import ProcessGeneration, ProcessState
 from hotupgrade_api.resource import Source
 from hotupgrade_api.strategy import EarlyStart, Strategy
-from hotupgrade_api.twin import Role
+from hotupgrade_api.twin import ContainerVersion, Role
 from hotupgrade_operator.objects.kube.pod_spec import Limits
+from hotupgrade_operator.objects.kube.pod_status import ContainerStatus
 from hotupgrade_operator.objects.records.hold import FREE
 from hotupgrade_operator.objects.records.image_container import EphemeralStatus, image_containers
+from hotupgrade_operator.objects.twin_pod import Container
 from hotupgrade_operator.release.wanted.image import followed_image
 from tests.worlds.followed_image import FOLLOWS
 from tests.worlds.image_world import BEHIND_A_SCRIPT, digest, image_world
@@ -348,6 +350,23 @@ def test_only_a_lasting_error_says_that_an_image_cannot_start(reason, message, c
     (found,) = image_containers([raw["name"]], [msgspec.convert(raw, EphemeralStatus)])
     assert found.cannot_start is cannot_start
     assert message in found.problem
+
+
+@pytest.mark.parametrize(
+    ("state", "last", "cannot_start"),
+    [
+        ({"terminated": INTERRUPTED}, None, False),
+        ({"waiting": {"reason": "CrashLoopBackOff"}}, INTERRUPTED, False),
+        ({"waiting": {"reason": "RunContainerError", "message": "deadline exceeded"}}, None, False),
+        ({"waiting": {"reason": "ErrImagePull"}}, INTERRUPTED, True),
+        ({"terminated": {"reason": "StartError", "message": "no such user"}}, INTERRUPTED, True),
+        ({"waiting": {"reason": "CrashLoopBackOff"}}, {"reason": "Error"}, True),
+    ],
+)
+def test_interrupted_start_of_the_app_or_its_twin_is_no_failure(state, last, cannot_start):
+    raw = {"name": "web", "state": state, "lastState": {"terminated": last}}
+    found = Container("web", "app:2", ContainerVersion(), msgspec.convert(raw, ContainerStatus))
+    assert found.cannot_start is cannot_start
 
 
 @pytest.mark.parametrize("artifact", [FOLLOWS, WHOLE])
