@@ -7,3 +7,8 @@ from tests.stories.story import Story
 def test_ephemeral_container_keeps_its_result_when_the_sandbox_is_lost():
     events = "+2 kill-agent +0.6 lose-sandbox +0.3 kill-app"
     assert_passes(Story.parse(f"Deployment 1 database Path digests: good set {events} / 8303"))
+
+
+def test_pod_that_is_deleted_while_the_kubelet_is_down_ends_afterwards():
+    story = "StatefulSet 1 stateless Path: good done +0 kill-kubelet +0 kill-app +2 evict / 1"
+    assert_passes(Story.parse(story))

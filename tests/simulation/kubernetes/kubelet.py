@@ -96,13 +96,11 @@ class PodWorker:
         if "nodeName" not in self._pod["spec"]:
             node = {"spec": {"nodeName": node_name(self._pod["spec"]) or "node-0"}}
             await server.update(KUBELET, "pods", meta["namespace"], meta["name"], _bound(node))
-        while not is_terminating(self._pod):
-            await self._kubelet.runs.wait()
+        while await self._kubelet.runs.wait() and not is_terminating(self._pod):
             self._wake.clear()
             self._look()
             await self._sync()
             await self._wake.wait()
-        await self._kubelet.runs.wait()
         for of_sidecars in (False, True):
             slots = (each for each in self._slots.values() if is_sidecar(each.spec) == of_sidecars)
             await asyncio.gather(*(self._stop(each.container) for each in slots if each.runs))
