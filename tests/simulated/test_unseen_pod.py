@@ -3,6 +3,7 @@
 from hotupgrade_api.resource import ANNOTATION_REQUEST
 from tests.simulation.play import simulate
 from tests.stories.judge import Rule
+from tests.stories.observations import conditions
 from tests.stories.player import Player
 from tests.stories.story import Flaw, Story
 
@@ -17,13 +18,13 @@ class AbortsAfterOutage(Player):
     def release_all(self):
         self.site.patch("hotupgrade", {"spec": {"paused": True}})
         self._set_image(Flaw.SLOW)
-        self._until("the release waits", lambda: self._conditions().get("Paused"))
+        self._until("the release waits", lambda: conditions(self.site).get("Paused"))
         self._stage.sleep(15)
         self._create_and_lose_second_pod()
         self.site.patch(
             "hotupgrade", {"metadata": {"annotations": {ANNOTATION_REQUEST: "abort/1"}}}
         )
-        self._until("the rollback", lambda: self._conditions().get("Stalled"))
+        self._until("the rollback", lambda: conditions(self.site).get("Stalled"))
         self._stage.sleep(5)
         self._scale(2)
         self._until("the second pod serves", lambda: len([*filter(None, self.site.answers())]) == 2)
@@ -55,7 +56,7 @@ class AbortsWithoutPods(Player):
     def release_all(self):
         self.site.patch("hotupgrade", {"spec": {"paused": True}})
         self._set_image(Flaw.SLOW)
-        self._until("the release waits", lambda: self._conditions().get("Paused"))
+        self._until("the release waits", lambda: conditions(self.site).get("Paused"))
         world = self._stage
         world.sleep(15)
         admission, (leader,) = world.server.admission, world.operator.leaders
@@ -70,7 +71,7 @@ class AbortsWithoutPods(Player):
         )
         admission.call = answer
         world.call(world.operator.kill_leader, leader)
-        self._until("the rollback", lambda: self._conditions().get("Stalled"))
+        self._until("the rollback", lambda: conditions(self.site).get("Stalled"))
         world.sleep(5)
         self._scale(1)
         world.sleep(40)

@@ -14,7 +14,7 @@ from tests.e2e.ledger import NAME
 from tests.simulation.kubernetes.admission import USER, WORKLOADS
 from tests.simulation.kubernetes.api_server import is_terminating
 from tests.stories.judge import Rule
-from tests.stories.player import backs_off
+from tests.stories.observations import backs_off
 from tests.stories.story import Event, Mishap
 
 

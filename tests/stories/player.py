@@ -3,11 +3,11 @@
 from collections.abc import Callable, Iterable
 from contextlib import closing, suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import TypeVar
 
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
 from hotupgrade_api.resource import ANNOTATION_REQUEST, IMAGE_REVISION, LABEL_HELD
-from hotupgrade_operator.admission.injection.restored_pod import named_version
 from hotupgrade_operator.objects.records.injection_record import record_of
 from hotupgrade_operator.release.rollout.rejection import TURNED_UNREADY
 from tests.cluster.api import ApiUnreachable
@@ -25,9 +25,17 @@ from tests.stories.judge import (
     Rollback,
     faults,
 )
+from tests.stories.observations import (
+    backs_off,
+    conditions,
+    pod_uids,
+    ready_message,
+    running_containers,
+    status_of,
+)
+from tests.stories.restore import has_failed_to_boot, restore, unprepared_pods
 from tests.stories.stage import Site, Stage
 from tests.stories.story import Event, Flaw, Kind, Moment, Release, Story, Trait
-from tests.worlds.velero import HAS_EPHEMERAL, RESTORE_WEBHOOK, from_backup, modified
 
 T = TypeVar("T")
 
@@ -44,11 +52,6 @@ BACK_OFF_SECONDS = 20  # and so long for the app's back-off, which never comes i
 LAST_CHECK_SECONDS = 20
 KUBELET_START_SECONDS = 20  # within this time, a new kubelet may report a ready pod as unready
 VERY_SLOW_SECONDS = 140  # two starts
-# In the order in which Velero restores them.
-BACKED_UP = (
-    *("Pod", "ReplicaSet", "ControllerRevision"),
-    *("DaemonSet", "Deployment", "HotUpgrade", "StatefulSet"),
-)
 
 
 @dataclass(frozen=True)
@@ -108,18 +111,20 @@ class Player:
         self._add_neighbours()
         if self._enabled:
             self.site.create(hot_upgrade(shape))
-            self._until("the operator answers", self._conditions)
+            self._until("the operator answers", lambda: conditions(self.site))
         self.site.create(workload(shape, self._stage.image(shape, 1, Flaw.GOOD), self._enabled))
 
         def serves() -> bool:
             # A pod has no agent if another story has just killed the operator.
-            injected = (p for p in self.site.list("pod") if AGENT_CONTAINER in _running(p))
+            injected = (
+                p for p in self.site.list("pod") if AGENT_CONTAINER in running_containers(p)
+            )
             has_agents = all(Pod.of(each).revision for each in injected)
             has_writes = self.site.is_written() or not shape.has_data
             return has_agents and has_writes and bool(self._final_answers())
 
         self._until("the first version serves", serves, 2 * WAIT_SECONDS)
-        self._first = self._pod_uids()
+        self._first = pod_uids(self.site)
 
     def release_all(self) -> None:
         """Ends after the first release with a fault."""
@@ -129,10 +134,10 @@ class Player:
 
     def result(self, error: str, more: Faults | None = None) -> Played:
         """error: from `attempt`. more: faults that the stage has found by itself."""
-        kept = self._first & self._pod_uids()
+        kept = self._first & pod_uids(self.site)
         replaced = len(self._first - kept) * self._enabled
         found = self.faults(error, replaced) | (more or {})
-        for each in self._status().get("upgrades", ()):
+        for each in status_of(self.site).get("upgrades", ()):
             if each.get("cause"):
                 self._note(f"{each.get('version')}: {each['cause']}: {each.get('message')}")
         log = self._timeline() + (f"\n\n{self.site.diagnostics()}" if found else "")
@@ -213,7 +218,7 @@ class Player:
         self.goal = replace(self.goal, flaw=Flaw.GOOD)
         if self._enabled and not self._shape.has_data:  # it may have been rolled back
             self._retry(f"retry/{self.goal.answer.setting}")
-            if self._status().get("requestRefused"):
+            if status_of(self.site).get("requestRefused"):
                 self._retry_after_rollback()
 
     def _roll_back(self) -> None:
@@ -224,14 +229,15 @@ class Player:
 
     def _retry(self, request: str) -> None:
         self.site.patch("hotupgrade", {"metadata": {"annotations": {ANNOTATION_REQUEST: request}}})
-        self._until("retry", lambda: self._status().get("handledRequest") == request)
+        self._until("retry", lambda: status_of(self.site).get("handledRequest") == request)
 
     def _retry_after_rollback(self) -> None:
         """A try was under way, perhaps in a pod without the fix. The person waits for its end."""
 
         def is_rejected() -> bool:
             return bool(
-                self._status().get("rejectedRevision") and self._conditions().get("Stalled")
+                status_of(self.site).get("rejectedRevision")
+                and conditions(self.site).get("Stalled")
             )
 
         self._wait(lambda: is_rejected() or self._final_answers(), self._patience())
@@ -257,7 +263,7 @@ class Player:
                 return False
             is_held = LABEL_HELD in found["metadata"].get("labels", {})
             # A named version has no hold, and fails without a restart of its container.
-            is_halted = self._names_versions and self._conditions().get("Halted")
+            is_halted = self._names_versions and conditions(self.site).get("Halted")
             for raw in () if is_held else self.site.list("pod"):
                 pod, revision = Pod.of(raw), raw["metadata"]["labels"]["controller-revision-hash"]
                 is_stuck = (pod.restarts or is_halted) and not (pod.ready or pod.terminating)
@@ -270,60 +276,21 @@ class Player:
 
     def _lacks_fix(self, pod: Object) -> bool:
         """Whether its label hides that it has another version than its successor would get."""
-        if self._ready_message().startswith(f"{pod['metadata']['name']}: it was created with"):
+        if ready_message(self.site).startswith(f"{pod['metadata']['name']}: it was created with"):
             return True
-        started = self._status().get("started", {}).get("revision", "")
+        started = status_of(self.site).get("started", {}).get("revision", "")
         own = record_of(pod).revision
         return own != IMAGE_REVISION and started not in ("", own, Pod.of(pod).revision)
 
     def _restore(self) -> None:
-        """Backs the namespace up, and restores it as another. The volumes are copied first, so that
-        no data is newer than the objects."""
         with closing(self.site) as source:
             self._add_site()
             self._add_neighbours()
-            self.site.copy_volumes(source)
-            backup = [
-                from_backup({**each, "kind": kind})
-                for kind in BACKED_UP
-                for each in source.list(kind.lower())
-                if "deletionTimestamp" not in each["metadata"]
-            ]
-            for each in backup:
-                try:
-                    self.site.create(each)
-                except (AssertionError, ApiUnreachable) as error:
-                    if HAS_EPHEMERAL in str(error):  # no webhook has answered
-                        self._restore_with_modifier(each)
-                    elif RESTORE_WEBHOOK not in str(error):
-                        raise
-        for pod in self.site.list("pod"):
-            named = named_version(pod)
-            if named and named.revision != record_of(pod).revision:
-                self._replace_unprepared(pod["metadata"]["name"])
-
-    def _restore_with_modifier(self, pod: Object) -> None:
-        """If the modifier gives the pod another image, the person must replace it (docs/backup.md).
-        They leave such a pod to its workload at once."""
-        name, changed = pod["metadata"]["name"], modified(pod)
-        pairs = zip(pod["spec"]["containers"], changed["spec"]["containers"], strict=True)
-        if all(old["image"].startswith(new["image"]) for old, new in pairs):  # a digest may follow
-            self._note(f"a person restores {name} with the modifier")
-            self.site.create(changed)
-        else:
-            self._note(f"{name} is not restored")
-
-    def _replace_unprepared(self, name: str) -> None:
-        """The pod was restored while no webhook answered. Its boot asks a person to delete it."""
-
-        def has_failed() -> bool:
-            pods = (pod for pod in self.site.list("pod") if pod["metadata"]["name"] == name)
-            every = (e for pod in pods for e in pod["status"].get("initContainerStatuses", ()))
-            return any(each["restartCount"] for each in every)
-
-        if self._wait(has_failed, WAIT_SECONDS):
-            self._note(f"a person deletes {name}")
-            self.site.evict(name)
+            restore(source, self.site, self._note)
+        for name in unprepared_pods(self.site):  # its boot asks a person to delete it
+            if self._wait(partial(has_failed_to_boot, self.site, name), WAIT_SECONDS):
+                self._note(f"a person deletes {name}")
+                self.site.evict(name)
 
     # Events.
 
@@ -347,7 +314,7 @@ class Player:
                 self._scale(max(pods - 1, 1))
             case Event.SCALE_TO_ZERO:
                 self._scale(0)
-                self._until("no pod is left", lambda: not self._pod_uids(), self._patience())
+                self._until("no pod is left", lambda: not pod_uids(self.site), self._patience())
                 self._scale(pods)
             case Event.EDIT:
                 self._edit()
@@ -369,7 +336,7 @@ class Player:
             self.site.evict(pod["metadata"]["name"])
         elif event in (Event.LOSE_SANDBOX, Event.REBOOT):
             self.site.lose_sandbox(pod, with_memory=event is Event.REBOOT)
-            self._killed.update(_running(pod).values())
+            self._killed.update(running_containers(pod).values())
         else:
             twin = [each["name"] for each in pod["spec"]["containers"] if each["name"] != NAME]
             names = {
@@ -380,27 +347,6 @@ class Player:
             self._killed |= self.site.kill(pod, names.get(event, twin))
 
     # Observations.
-
-    def _pod_uids(self) -> set[str]:
-        """Of those that are not terminating."""
-        every = (pod["metadata"] for pod in self.site.list("pod"))
-        return {each["uid"] for each in every if "deletionTimestamp" not in each}
-
-    def _status(self) -> Object:
-        return next(iter(self.site.list("hotupgrade")), {}).get("status") or {}
-
-    def _conditions(self) -> dict[str, bool]:
-        """Those for the HotUpgrade's current spec."""
-        return {
-            each["type"]: each["status"] == "True"
-            for found in self.site.list("hotupgrade")
-            for each in (found.get("status") or {}).get("conditions", ())
-            if each.get("observedGeneration") == found["metadata"]["generation"]
-        }
-
-    def _ready_message(self) -> str:
-        every = self._status().get("conditions", ())
-        return next((each["message"] for each in every if each["type"] == "Ready"), "")
 
     def _last_active_pod(self) -> Object | None:
         last = {entry.pod: entry.at for entry in sorted(self._read_history())}
@@ -447,19 +393,21 @@ class Player:
     def _was_rejected_as_unready(self) -> bool:
         """Up to Kubernetes 1.34, a kubelet that starts reports every pod as unready. Nothing tells
         that from a failed probe, so a version without data is rolled back in its window."""
-        return not self._shape.has_data and TURNED_UNREADY in self._ready_message()
+        return not self._shape.has_data and TURNED_UNREADY in ready_message(self.site)
 
     def _final_answers(self) -> Answers | None:
         answers = self.site.answers()
         return answers if self._has_ended(answers) else None
 
     def _has_ended(self, answers: Answers) -> bool:
-        running = {each for pod in self.site.list("pod") for each in _running(pod).values()}
+        running = {
+            each for pod in self.site.list("pod") for each in running_containers(pod).values()
+        }
         if running & self._killed:  # the pod's readiness is out of date
             return False
         if not self._enabled:
             return self.goal.is_met(answers)
-        true = {name for name, is_true in self._conditions().items() if is_true}
+        true = {name for name, is_true in conditions(self.site).items() if is_true}
         if self.goal.is_rightly_rejected(self._shape, answers):
             return "Stalled" in true and "Reconciling" not in true
         return "Ready" in true and self.goal.is_met(answers)
@@ -503,20 +451,3 @@ def timeline(notes: Iterable[tuple[float, str]]) -> str:
     """notes: each with its Unix time."""
     lines = sorted(notes, key=lambda note: note[0])
     return "\n".join(f"{at - lines[0][0]:7.2f} s  {text}" for at, text in lines)
-
-
-def backs_off(pod: Object) -> str:
-    """The ID of the app's container, if that is in CrashLoopBackOff."""
-    for each in pod.get("status", {}).get("containerStatuses", ()):
-        reason = each["state"].get("waiting", {}).get("reason")
-        if (each["name"], reason) == (NAME, "CrashLoopBackOff"):
-            return str(each.get("containerID", ""))
-    return ""
-
-
-def _running(pod: Object) -> dict[str, str]:
-    """The IDs of its containers by name, as the kubelet has last reported them."""
-    status = pod.get("status", {})
-    every = [*status.get("initContainerStatuses", []), *status.get("containerStatuses", [])]
-    running = [each for each in every if "running" in each["state"]]
-    return {each["name"]: each["containerID"].partition("://")[2] for each in running}

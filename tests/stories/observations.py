@@ -1,0 +1,47 @@
+"""Reads the pods and the HotUpgrade of a story, as a person does with kubectl."""
+
+from tests.e2e.cluster import Object
+from tests.e2e.ledger import NAME
+from tests.stories.stage import Site
+
+
+def pod_uids(site: Site) -> set[str]:
+    """Of those that are not terminating."""
+    every = (pod["metadata"] for pod in site.list("pod"))
+    return {each["uid"] for each in every if "deletionTimestamp" not in each}
+
+
+def status_of(site: Site) -> Object:
+    return next(iter(site.list("hotupgrade")), {}).get("status") or {}
+
+
+def conditions(site: Site) -> dict[str, bool]:
+    """Those for the HotUpgrade's current spec."""
+    return {
+        each["type"]: each["status"] == "True"
+        for found in site.list("hotupgrade")
+        for each in (found.get("status") or {}).get("conditions", ())
+        if each.get("observedGeneration") == found["metadata"]["generation"]
+    }
+
+
+def ready_message(site: Site) -> str:
+    every = status_of(site).get("conditions", ())
+    return next((each["message"] for each in every if each["type"] == "Ready"), "")
+
+
+def backs_off(pod: Object) -> str:
+    """The ID of the app's container, if that is in CrashLoopBackOff."""
+    for each in pod.get("status", {}).get("containerStatuses", ()):
+        reason = each["state"].get("waiting", {}).get("reason")
+        if (each["name"], reason) == (NAME, "CrashLoopBackOff"):
+            return str(each.get("containerID", ""))
+    return ""
+
+
+def running_containers(pod: Object) -> dict[str, str]:
+    """The IDs of its containers by name, as the kubelet has last reported them."""
+    status = pod.get("status", {})
+    every = [*status.get("initContainerStatuses", []), *status.get("containerStatuses", [])]
+    running = [each for each in every if "running" in each["state"]]
+    return {each["name"]: each["containerID"].partition("://")[2] for each in running}
