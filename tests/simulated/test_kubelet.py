@@ -10,5 +10,5 @@ def test_ephemeral_container_keeps_its_result_when_the_sandbox_is_lost():
 
 
 def test_pod_that_is_deleted_while_the_kubelet_is_down_ends_afterwards():
-    story = "StatefulSet 1 stateless Path: good done +0 kill-kubelet +0 kill-app +2 evict / 1"
+    story = "StatefulSet 2 migration Image: good serving +0 kill-kubelet +0 edit / 8465"
     assert_passes(Story.parse(story))
