@@ -271,6 +271,11 @@ FOUND = (
         "interrupted-start-of-the-twin-rejects-the-version",
         "Deployment 3 stateless Image: good starting +0 kill-kubelet / 6449",
     ),
+    found(
+        "withdrawn-pod-blocks-the-rollout-after-its-hold",
+        "StatefulSet 3 migration Image webhook digests: fails-once stopping +0.6 evict; good set"
+        " +0 scale-up +4 kill-kubelet / 7461 stale-watches 47 false-error 29 refuse-revisions 1",
+    ),
 )
 
 

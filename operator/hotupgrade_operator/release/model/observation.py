@@ -197,6 +197,12 @@ class PodObservation(msgspec.Struct, frozen=True):
         return self.is_stopping_first and self.stop is not None and self.stop.permit is Permit.STAGE
 
     @property
+    def has_only_withdrawn(self) -> bool:
+        """Returns whether it leaves its Services for a stop, and its old process still serves."""
+        has_permit = self.stop is not None and self.stop.permit is Permit.WITHDRAW
+        return has_permit and self.is_stopping_first and not self.is_down
+
+    @property
     def launcher(self) -> LauncherStatus | None:
         return self.agent.launcher if self.agent else None
 

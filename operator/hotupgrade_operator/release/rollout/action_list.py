@@ -26,7 +26,7 @@ from hotupgrade_operator.release.model.resolution import PullingInNewPod
 from hotupgrade_operator.release.model.revisions import stable
 from hotupgrade_operator.release.model.standing import Standing, Standings
 from hotupgrade_operator.release.model.standings import find_standings
-from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.rollout import end_of_hold, pod_commands, resizes, surge, tracks
 from hotupgrade_operator.release.rollout.decision import (
     AFTER_REJECTION,
@@ -61,10 +61,8 @@ def list_actions(
     memory, fallback = state.memory, state.fallback
     # 1. Agents learn their owner, and end upgrades to another revision.
     actions: list[Action] = [*_connect_agents(wanted.seen, state.standings)]
-    if goal is not Goal.WAIT:
-        # In a halt, a version that still starts may yet become healthy.
-        others = (e for e in state.standings if not (goal is Goal.HALT and e[0].is_starting))
-        actions += pod_commands.stop_other_upgrades(wanted, memory, target, tuple(others))
+    others = tuple(each for each in state.standings if _may_end_upgrade(decision, each[0]))
+    actions += pod_commands.stop_other_upgrades(wanted, memory, target, others)
     # 2. The workload replaces pods.
     may_replace = goal in MOVES_PODS or isinstance(wanted.resolution, PullingInNewPod)
     if may_replace and fallback is not None and fallback.state is Replacement.DUE:
@@ -113,6 +111,14 @@ def next_started_version(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> Start
     if goal in (Goal.HALT, Goal.KEEP):
         return so_far.memory.started
     return StartedVersion() if goal is Goal.ROLL_BACK else started_version.started(wanted, so_far)
+
+
+def _may_end_upgrade(decision: Decision, pod: AssessedPod) -> bool:
+    """In a halt, a version that still starts may yet become healthy. A StatefulSet's rollout would
+    wait forever for a pod that has withdrawn for its stop, if the hold has ended meanwhile."""
+    if decision.goal is Goal.WAIT:
+        return decision.waits_for_rollout and pod.has_only_withdrawn
+    return not (decision.goal is Goal.HALT and pod.is_starting)
 
 
 def _for_stop_first(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> list[Action]:
