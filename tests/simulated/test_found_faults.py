@@ -276,6 +276,11 @@ FOUND = (
         "StatefulSet 3 migration Image webhook digests: fails-once stopping +0.6 evict; good set"
         " +0 scale-up +4 kill-kubelet / 7461 stale-watches 47 false-error 29 refuse-revisions 1",
     ),
+    found(
+        "halt-outlasts-a-healthy-pod-without-a-launcher",
+        "Deployment 1 database Image quota: hangs-once serving +0.6 kill-operator / 2517"
+        " stale-watches 18",
+    ),
 )
 
 

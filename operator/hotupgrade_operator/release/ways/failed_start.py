@@ -140,6 +140,8 @@ def _has_recovered(pod: AssessedPod, failed: HistoryEntry, now: datetime) -> boo
     """Returns whether a ready pod is over its failure. The kubelet may not have noticed that."""
     if pod.recovery is not None:
         return pod.recovery.state in SERVES
+    if not pod.injected:  # it has missed the webhook, so only the kubelet can tell
+        return pod.ready_since > failed.time
     is_old = pod.name == failed.pod and seconds_since(failed.time, now) >= 2 * PATIENCE_SECONDS
     is_committed = pod.progress is not None and pod.progress.state is PodState.COMMITTED
     return pod.responds and (
