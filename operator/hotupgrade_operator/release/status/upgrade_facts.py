@@ -16,7 +16,7 @@ from hotupgrade_operator.release.model.delivery import Cause
 from hotupgrade_operator.release.model.image_source import tag_of
 from hotupgrade_operator.release.model.resolution import Invalid
 from hotupgrade_operator.release.model.revisions import entry, stable
-from hotupgrade_operator.release.model.wanted import Release, Wanted
+from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
 from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, Goal
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.status.upgrade_records import running
@@ -205,7 +205,20 @@ def _single_pod(wanted: Wanted, plan: Plan, record: UpgradeRecord) -> str:
     new = [pod for pod in present if record.image and is_before(record.started_at, pod.created)]
     if len(new) < len(present):  # a pod that a scale-up has added gets the release hot
         new = [p for p in new if p.origin == record.image and not restart_of(record.revision)]
+    new = new or _created_for_failed_try(wanted, record)
     return f"the pod {new[0].name} was created during the upgrade" if new else ""
+
+
+def _created_for_failed_try(wanted: Wanted, record: UpgradeRecord) -> list[AssessedPod]:
+    """A release that goes on after a halt gets a new record. Its pods may have been replaced during
+    the one before."""
+    failed = (e for e in wanted.seen.status.upgrades if e.number == record.number - 1)
+    last = next((each for each in failed if each.result == Result.REJECTED), None)
+    if last is None or not record.image or last.image != record.image:
+        return []
+    created = (pod for pod in wanted.pods if is_before(last.started_at, pod.created))
+    is_restart = restart_of(record.revision)
+    return [p for p in created if p.origin == record.image and not (p.is_ending or is_restart)]
 
 
 def _deleted_for_undo(wanted: Wanted, record: UpgradeRecord) -> str:

@@ -99,6 +99,8 @@ def test_halt_ends_with_success_when_the_version_becomes_healthy(pods):
     w.put(healthy)
     run(w, 30)
     assert (w.condition("Ready")[0], w.created_pods, w.releases) == ("True", 1, [True])
+    last = w.seen.status.upgrades[-1]
+    assert (last.result, last.method, last.cause) == ("Stable", "Rolled", "pod-replaced")
 
 
 def test_rejection_by_a_person_stays():
@@ -163,6 +165,7 @@ def test_hot_only_keeps_the_pod_and_goes_on_when_a_try_succeeds():
     w.go_on(w.find("web-1"))
     run(w, 30)
     assert (w.condition("Ready")[0], w.created_pods) == ("True", 0)
+    assert w.seen.status.upgrades[-1].method == "Hot"
 
 
 def test_release_rolls_if_the_previous_version_does_not_start_either():
