@@ -281,6 +281,10 @@ FOUND = (
         "Deployment 1 database Image quota: hangs-once serving +0.6 kill-operator / 2517"
         " stale-watches 18",
     ),
+    found(
+        "refused-image-of-an-overtaken-release-makes-the-next-one-roll",
+        "Deployment 5 stateless Image digests: good starting +0 release / 8382",
+    ),
 )
 
 

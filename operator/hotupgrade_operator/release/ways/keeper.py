@@ -39,7 +39,6 @@ from hotupgrade_operator.release.model.image_source import with_image_digest
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.standing import Standing
-from hotupgrade_operator.release.model.standings import stable_target
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.ways.whole_image import (
     Image,
@@ -47,6 +46,7 @@ from hotupgrade_operator.release.ways.whole_image import (
     check_for,
     check_name,
     image_of,
+    is_wanted,
     last_check,
     unique_name,
 )
@@ -62,7 +62,7 @@ def actions(seen: Observation, so_far: PlanSoFar, now: datetime) -> list[TwinAct
         if change := way_back(pod.twin, pod.agent.recovery, now):
             found.append(ChangeImage(pod, change))
         progress = _needs_image(pod)
-        if progress and progress.revision in (target.revision, stable_target(memory, pod).revision):
+        if progress and is_wanted(seen, so_far, pod, progress.revision):
             by_tag = seen.digests_are_of_one_platform
             image = image_of(pod, progress.revision, memory, target, by_tag)
             found += _forward(pod, progress, image, now) if image else []

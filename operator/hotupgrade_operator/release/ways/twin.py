@@ -46,7 +46,6 @@ from hotupgrade_operator.release.model.resolution import (
 )
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.standing import Standing
-from hotupgrade_operator.release.model.standings import stable_target
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
 from hotupgrade_operator.release.ways import keeper, whole_image
 from hotupgrade_operator.release.ways.image_comparison import no_digest
@@ -145,9 +144,8 @@ def _change_images(seen: Observation, so_far: PlanSoFar, now: datetime) -> list[
         if progress.awaits is Role.APP:
             actions += _to_app(pod, progress, now)
             continue
-        is_stable = progress.revision == stable_target(memory, pod).revision
         image = whole_image.image_of(pod, progress.revision, memory, target, by_tag)
-        if image and (is_stable or progress.revision == target.revision):  # else it is stopped
+        if image and whole_image.is_wanted(seen, so_far, pod, progress.revision):
             planned = _to_twin(pod, progress, image, now)
             if not any(isinstance(each, ChangeImage) for each in planned):
                 actions += planned
