@@ -65,6 +65,7 @@ class PodWorker:
         self.sandbox = Sandbox(self._world, pod, self._notice)
         self._slots, self._seen = {}, {}  # by the container's name; the second at the last look
         self._is_initialized, self._address = False, ""
+        self._metadata = pod["metadata"]  # at the start of the last sync
         self._wake, self._report = asyncio.Event(), asyncio.Event()
         self._program = Program("kubelet")
         self._program.start(self._run())
@@ -110,7 +111,7 @@ class PodWorker:
         await server.erase(KUBELET, "pods", self._pod)
 
     async def _sync(self):
-        spec = self._pod["spec"]
+        spec, self._metadata = self._pod["spec"], self._pod["metadata"]
         restarts = spec["restartPolicy"] == "Always"
         if not self.sandbox.address:
             if self._slots and not restarts:
@@ -171,7 +172,7 @@ class PodWorker:
         if not self.sandbox.address:
             self._notice()
             return
-        container = Container(self.sandbox, spec, image)
+        container = Container(self.sandbox, spec, image, self._metadata)
         slot.begin(container)
         if kubelet.starts != starts:
             slot.is_abandoned = is_ephemeral and self._timing.dice.random() < 0.5

@@ -11,16 +11,13 @@ from tests.simulation.loop import Program
 class Container:
     """at_stop: what its program does at the stop signal. at_end: closed when it ends in any way."""
 
-    def __init__(self, sandbox, spec, image):
-        self.sandbox, self.spec, self.image, self.name_of_image = (
-            sandbox,
-            spec,
-            image,
-            spec["image"],
-        )
+    def __init__(self, sandbox, spec, image, metadata):
+        """metadata: of the pod as it was with this spec. The kubelet reads both from one copy."""
+        self.sandbox, self.spec, self.image = sandbox, spec, image
+        self.name_of_image = spec["image"]
         self.id = f"{sandbox.world.timing.dice.getrandbits(64):016x}"
         self.words = [_expanded(w) for w in (*spec.get("command", ()), *spec.get("args", ()))]
-        self.env = {each["name"]: _value(each, sandbox) for each in spec.get("env", ())}
+        self.env = {each["name"]: _value(each, sandbox, metadata) for each in spec.get("env", ())}
         self.program = Program(f"{sandbox.name}/{spec['name']}")
         self.at_stop, self.at_end, self.ended = self.kill, ExitStack(), asyncio.Event()
         self.started_at = self.finished_at = clock.now()
@@ -61,11 +58,10 @@ def _expanded(text):
     return text.replace("$$", "$")
 
 
-def _value(variable, sandbox):
+def _value(variable, sandbox, meta):
     path = variable.get("valueFrom", {}).get("fieldRef", {}).get("fieldPath")
     if path is None:
         return _expanded(variable.get("value", ""))
-    meta = sandbox.pod["metadata"]
     if path.startswith("metadata.annotations"):
         return meta["annotations"].get(path.split("'")[1], "")
     if path.startswith("metadata."):

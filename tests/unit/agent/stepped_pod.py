@@ -143,7 +143,7 @@ class Pod:
         locks = {} if self.release.way == "overlap" else {"DATA": "/data"}
         variables = [{"name": key, "value": value} for key, value in (env | locks).items()]
         spec = {"name": name, "image": image.id, "command": command, "env": variables}
-        return Container(self.sandbox, spec, image)
+        return Container(self.sandbox, spec, image, metadata={})
 
     def _check(self, entry):
         revision, writer = REVISIONS[entry.version], self.sandbox.scratch.writer
