@@ -35,7 +35,8 @@ def upgrade(
 ) -> list[PodAction]:
     """Upgrades as many pods as the step asks for. maxConcurrent limits how many start at a time, or
     with earlyStart how many flip. Going back has no limit. A pod that must stop before others keeps
-    its place until it can start, because they could not go on without it."""
+    its place until it can start, because they could not go on without it. For the same reason, a
+    pod that is down comes first, and may use the place of one that only waits for its permit."""
     share = current_share(wanted, memory, target, standings)
     promotes = window_is_over(wanted, memory, now) or not share.holds_processes
     obstacles = pod_obstacles(wanted, standings)
@@ -49,7 +50,10 @@ def upgrade(
     may_overlap = wanted.delivery.may_overlap
     proven = users.proven_ports(target, standings) if promotes else ()
     actions: list[PodAction] = []
-    for pod, standing in stop_first.in_order(wanted, standings):
+    unused = sum(pod.awaits_permit and not pod.is_down for pod, _ in standings)
+    in_turn = sorted(stop_first.in_order(wanted, standings), key=lambda each: not each[0].is_down)
+    for pod, standing in in_turn:
+        places = free + unused if pod.is_down else free - (reserved if pod.ready else 0)
         if standing is Standing.PROCESS_HELD or pod.name in flips:
             if promotes:
                 actions += _promote(pod, target, memory, proven)
@@ -62,7 +66,7 @@ def upgrade(
         elif standing is Standing.FAILED:  # a retry, which needs no free place
             if may_overlap or pod.name not in obstacles:
                 actions += start_with_room(wanted, memory, pod, target, share.holds_processes)
-        elif free > (reserved if pod.ready else 0) and pod.name not in obstacles:
+        elif places > 0 and pod.name not in obstacles:
             free -= 1
             actions += start_with_room(wanted, memory, pod, target, share.holds_processes)
     return actions
