@@ -285,6 +285,16 @@ FOUND = (
         "refused-image-of-an-overtaken-release-makes-the-next-one-roll",
         "Deployment 5 stateless Image digests: good starting +0 release / 8382",
     ),
+    found(
+        "undo-waits-for-a-check-that-no-pod-can-run",
+        "DaemonSet 1 stateless Path repositories: good starting +0 lose-sandbox +0 kill-kubelet;"
+        " good stopping +0.3 reboot +0 kill-operator +0 undo / 2706",
+    ),
+    found(
+        "step-gives-its-place-to-a-pod-that-waits-for-the-broken-one",
+        "StatefulSet 3 database Path quota steps named: good set +0.3 scale-to-zero; broken set"
+        " +2 evict +0.3 scale-up +0.3 reboot / 7085 lose-answer 6",
+    ),
 )
 
 

@@ -163,7 +163,29 @@ def _of_followed(
             return _left_to_workload(seen, source, expected.first_cause)
     if is_resolved(source, known) and _is_rejected(seen, pinned_spec(spec, known)):
         return Resolved(known)  # no obstacle may lead to a rolling update with this image
+    if release is Release.CAME_HOT and not is_resolved(source, known):
+        earlier = _of_stable_without_launcher(seen, source.ref)
+        if earlier is not None:
+            return Resolved(earlier)
     return HOT_WAYS[source.scope].resolve(seen, release, spec, source)
+
+
+def _of_stable_without_launcher(seen: Observation, ref: str) -> ResolvedImage | None:
+    """After an undo while no operator answered, all pods may have the stable image and no launcher.
+    None of them can resolve it again, so it gets the result from when it became stable."""
+    target = stable(seen.memory)
+    source = image_source(target.artifact)
+    if not seen.pods or any(pod.injected for pod in seen.pods):
+        return None
+    if target.artifact is None or source is None or target.image != ref:
+        return None
+    return ResolvedImage(
+        ref=ref,
+        image=source.ref,
+        path=source.path,
+        replaces=target.artifact.replaces,
+        compared=[image_digest(source.ref)] if source.path else [],  # only with itself
+    )
 
 
 def _left_to_workload(seen: Observation, source: OciSource, obstacle: Why = NO_CAUSE) -> Pulling:
