@@ -295,6 +295,11 @@ FOUND = (
         "StatefulSet 3 database Path quota steps named: good set +0.3 scale-to-zero; broken set"
         " +2 evict +0.3 scale-up +0.3 reboot / 7085 lose-answer 6",
     ),
+    found(
+        "rollback-ends-before-the-operators-rolling-update",
+        "DaemonSet 1 stateless Path quota named: fails-once starting +1 reboot / 716"
+        " stale-watches 16 two-leaders 9",
+    ),
 )
 
 

@@ -36,6 +36,8 @@ def is_complete(wanted: Wanted, after: HotUpgradeStatus, plan: Plan, now: dateti
         return False
     if _awaits_replica(wanted, after) or _old_pod_starts(wanted, plan, now):
         return False
+    if plan.goal is Goal.ROLL_BACK and _own_rollout_goes_on(wanted):
+        return False
     if not plan.standings:
         boots = after.fallback_revision or after.stable_revision
         return is_scaled_to_zero(wanted) and boots == plan.target.revision
@@ -159,6 +161,14 @@ def _old_pod_starts(wanted: Wanted, plan: Plan, now: datetime) -> bool:
         return False
     starting = (pod for pod in wanted.pods if pod.is_live and starts_soon(pod, now))
     return any(pod.boot_revision != program_of(plan.target.revision) for pod in starting)
+
+
+def _own_rollout_goes_on(wanted: Wanted) -> bool:
+    """The operator may have started a rolling update just before the rejection. It still replaces
+    the pods, although they have the stable version."""
+    workload, last = wanted.seen.workload, wanted.memory.rollout
+    is_own = bool(last.token) and workload.token == last.token and not last.ended
+    return is_own and workload.rolling and not wanted.release.holds_rollout
 
 
 def _left_behind(wanted: Wanted) -> int:
