@@ -300,6 +300,11 @@ FOUND = (
         "DaemonSet 1 stateless Path quota named: fails-once starting +1 reboot / 716"
         " stale-watches 16 two-leaders 9",
     ),
+    found(
+        "success-while-the-watch-lacks-a-pod-with-the-version-before",
+        "Deployment 3 stateless Path named: good starting +0 evict +4 scale-down / 9310"
+        " two-leaders 17 stale-watches 9",
+    ),
 )
 
 

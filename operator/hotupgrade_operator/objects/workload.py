@@ -44,6 +44,7 @@ class Workload:
     generation: int = 0
     replicas: int | None = None
     ready_pods: int = field(default=0, compare=False)  # as its controller has counted them
+    created_pods: int = field(default=0, compare=False)  # likewise, ready or not
     rolling: bool = False
     only_unobserved: bool = False  # its status is of an earlier generation, and shows no old pod
     token: str = ""

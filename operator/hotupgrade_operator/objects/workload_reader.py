@@ -94,6 +94,7 @@ def read_workload(raw: bytes, kind: str) -> Workload:
         update_revision="" if _is_unobserved(found) else found.status.update_revision,
         replicas=found.wanted_nodes if kind == "DaemonSet" else spec.replicas,
         ready_pods=found.status.ready_replicas or found.status.number_ready,
+        created_pods=found.status.replicas or found.status.current_number_scheduled,
         hold=hold,
         may_have_missed_pod=held and may_have_missed_pod(whole),
         rolling=not held and _rolling(found, spec, kind),

@@ -7,6 +7,7 @@ from datetime import datetime
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import program_of
+from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.release.delivery.table import is_gated, may_roll, pod_obstacles
 from hotupgrade_operator.release.model.condition import (
     ConditionContent,
@@ -24,6 +25,7 @@ from hotupgrade_operator.release.status.pod_problems import other_image, problem
 from hotupgrade_operator.release.status.upgrade_records import running
 from hotupgrade_operator.release.ways.rolling import STUCK
 from hotupgrade_operator.release.ways.started_version import misses_pods
+from hotupgrade_operator.release.ways.wrong_image import WATCH_SECONDS
 
 
 def is_complete(wanted: Wanted, after: HotUpgradeStatus, plan: Plan, now: datetime) -> bool:
@@ -156,9 +158,14 @@ def _awaits_replica(wanted: Wanted, after: HotUpgradeStatus) -> bool:
 
 def _old_pod_starts(wanted: Wanted, plan: Plan, now: datetime) -> bool:
     """A pod that was created during the release of a named version boots the one before. For a
-    followed image, the hold waits for such a pod."""
+    followed image, the hold waits for such a pod. Its controller may count it before the watch
+    of pods reports it."""
     if wanted.release is not Release.NAMED or not wanted.memory.has_open_release:
         return False
+    is_unseen = wanted.seen.workload.created_pods > sum(not p.terminating for p in wanted.pods)
+    since = plan.memory.progressed_at
+    if is_unseen and since and seconds_since(since, now) < WATCH_SECONDS:
+        return True
     starting = (pod for pod in wanted.pods if pod.is_live and starts_soon(pod, now))
     return any(pod.boot_revision != program_of(plan.target.revision) for pod in starting)
 
