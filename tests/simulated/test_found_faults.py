@@ -305,6 +305,11 @@ FOUND = (
         "Deployment 3 stateless Path named: good starting +0 evict +4 scale-down / 9310"
         " two-leaders 17 stale-watches 9",
     ),
+    found(
+        "step-waits-for-its-pod-without-a-launcher",
+        "StatefulSet 1 migration Image quota steps repositories: good starting +2 release +2"
+        " kill-migration +0.3 kill-operator / 8303 slow-agents 37",
+    ),
 )
 
 

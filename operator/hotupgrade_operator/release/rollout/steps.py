@@ -31,6 +31,7 @@ from hotupgrade_operator.release.rollout import users, waves
 from hotupgrade_operator.release.rollout.pod_counts import has_weight, upgradable
 from hotupgrade_operator.release.rollout.stable_versions import was_stable
 from hotupgrade_operator.release.rollout.step_share import StepShare, current_share, is_stepwise
+from hotupgrade_operator.release.ways.rolling_in_steps import needs_launcher, without_launcher
 
 
 def begin(wanted: Wanted, memory: Memory, target: Target, now: datetime) -> Memory:
@@ -136,7 +137,8 @@ def _is_reached(wanted: Wanted, memory: Memory, share: StepShare, standings: Sta
         elif is_young(memory, pod):
             young.append((pod, standing))
     if share.replicas:
-        return serving >= share.pods
+        missed = [] if needs_launcher(wanted) else without_launcher(wanted, standings)
+        return serving + sum(pod.ready for pod in missed) >= share.pods
     pods = upgradable(wanted, standings)
     enough = max(pods - upgradable(wanted, tuple(young)), pods // 2 + 1)
     return serving >= min(share.pods, enough)

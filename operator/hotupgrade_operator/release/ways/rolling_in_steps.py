@@ -17,7 +17,7 @@ from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.delivery import Obstacle
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.revisions import STABLE, Target
-from hotupgrade_operator.release.model.standing import NOT_COUNTED, Standings
+from hotupgrade_operator.release.model.standing import NOT_COUNTED, Standing, Standings
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.ways.rolling import Fallback, Replacement
 
@@ -63,6 +63,18 @@ def strays(wanted: Wanted, target: Target) -> set[str]:
     return set() if found and wanted.delivery.keeps_data else found
 
 
+def without_launcher(wanted: Wanted, standings: Standings) -> list[AssessedPod]:
+    """Returns the new pods that have missed the webhook. Each takes a place of the step, and no
+    other pod gets that. Its successor might miss the webhook again, so the operator keeps it."""
+    found = (pod for pod, standing in standings if standing is Standing.NOT_INJECTED)
+    return [pod for pod in found if pod.origin == wanted.image_of_hold]
+
+
+def needs_launcher(wanted: Wanted) -> bool:
+    """Returns whether a step cannot use such a pod, as neither a route nor an analysis finds it."""
+    return wanted.spec.analysis is not None or wanted.spec.traffic_routing is not None
+
+
 def find_fallback(
     wanted: Wanted, memory: Memory, target: Target, standings: Standings
 ) -> Fallback | None:
@@ -72,6 +84,8 @@ def find_fallback(
         message = f"{len(back)} go back to the last good image"
     elif not applies(wanted, memory, target, standings):
         return None
+    elif needs_launcher(wanted) and (missed := without_launcher(wanted, standings)):
+        message = f"{missed[0].name} has no launcher, so the steps wait until you delete it"
     elif found := obstacles(wanted, standings):
         first = found[0]
         return Fallback(

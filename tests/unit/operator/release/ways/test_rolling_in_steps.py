@@ -143,3 +143,20 @@ def test_route_gives_the_replaced_pod_its_weight():
         pod.first_image for pod in w.seen.pods if pod.revision_label == mesh.revision("canary")
     ]
     assert canary == ["app:2"]
+
+
+@KINDS
+@pytest.mark.parametrize("routing", [None, ROUTING], ids=["no-route", "route"])
+def test_new_pod_without_a_launcher_counts_unless_a_route_must_find_it(kind, routing):
+    w = must_roll(kind, traffic_routing=routing)
+    reconcile = MeshWorld(w).reconcile if routing else lambda: w.settle(rounds=1)
+    for _ in range(5):
+        reconcile()
+    w.set_image("app:2")
+    for _ in range(30):
+        reconcile()
+        for new in (pod for pod in w.seen.pods if pod.first_image == "app:2"):
+            w.put(structs.replace(new, injected=False, agent=None, revision_label=""))
+    assert images(w) == [1, 1, 1, 2]
+    assert w.condition("Ready")[1] == ("RollingOut" if routing else "Paused")
+    assert ("the steps wait until you delete it" in w.message("Ready")) is bool(routing)
