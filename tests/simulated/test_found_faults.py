@@ -310,6 +310,20 @@ FOUND = (
         "StatefulSet 1 migration Image quota steps repositories: good starting +2 release +2"
         " kill-migration +0.3 kill-operator / 8303 slow-agents 37",
     ),
+    found(
+        "migration-of-a-pod-that-was-restored-without-the-webhook",
+        "StatefulSet 2 migration Image restarts: fails-once set +4 evict +0 reboot; good serving"
+        " +0.3 kill-operator +0 restore / 3567 two-leaders 42 slow-agents 14",
+    ),
+    found(
+        "restored-pod-cannot-go-back-from-a-rejected-image",
+        "StatefulSet 2 stateless Image: good; fails-once starting +0 kill-operator +0 restore / 2",
+    ),
+    found(
+        "success-before-a-young-pod-is-ready-again",
+        "DaemonSet 3 stateless Image repositories: good serving +0.3 kill-app; slow serving +0"
+        " kill-operator / 1095 miss-webhook 10 lose-answer 78",
+    ),
 )
 
 

@@ -105,6 +105,15 @@ def unavailable(ref: str, why: str) -> Unavailable:
     return Unavailable(f"cannot use the image {ref}: {why}")
 
 
+def spec_with_ref(spec: HotUpgradeSpec, image: str) -> HotUpgradeSpec:
+    """Returns a spec that names the followed image. Without an image, it has no artifact."""
+    artifact = spec.artifact
+    if not (image and artifact and artifact.source and artifact.source.oci):
+        return replace(spec, artifact=None)
+    source = replace(artifact.source, oci=replace(artifact.source.oci, ref=image))
+    return replace(spec, artifact=replace(artifact, source=source))
+
+
 def pinned_spec(spec: HotUpgradeSpec, image: ResolvedImage) -> HotUpgradeSpec:
     """Returns the spec with the image's digest. Revision IDs, status.history and
     status.acceptedSpec are made from it, so it must stay the same in every release. They store an

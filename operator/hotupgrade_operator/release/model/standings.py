@@ -36,7 +36,11 @@ def find_standings(
     is_named = wanted.release is Release.NAMED
     is_undone = wanted.release is Release.UNDO or (is_named and memory.has_open_release)
 
+    is_open = wanted.release.holds_rollout or memory.has_open_release
+
     def is_done(pod: AssessedPod) -> bool:
+        if is_open and _is_unready_by_its_stop(pod, target):
+            return False
         return not (is_undone and _may_be_unready_by_release(memory, pod))
 
     return tuple(
@@ -116,6 +120,19 @@ def _may_be_unready_by_release(memory: Memory, pod: AssessedPod) -> bool:
     if known and is_before(began, known.time):
         return False
     return pod.stop.permit is not Permit.STAGE or not is_before(pod.unready_since, began)
+
+
+def _is_unready_by_its_stop(pod: AssessedPod, target: Target) -> bool:
+    """A revision becomes stable without its young pods. The release must still wait until one that
+    has stopped for it is back in its Services."""
+    progress = pod.progress
+    if progress is None or pod.stop is None or progress.revision != target.revision:
+        return False
+    began, ended = (
+        format_time(datetime.fromtimestamp(each, UTC))
+        for each in (progress.started_at, progress.finished_at)
+    )
+    return began <= pod.unready_since <= ended
 
 
 def _awaits_wave(pod: AssessedPod, standing: Standing) -> bool:

@@ -6,6 +6,7 @@ from enum import Enum, auto
 from functools import cached_property
 from types import MappingProxyType
 
+from hotupgrade_api.agent_messages import FINAL
 from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.resource import IMAGE_REVISION, HotUpgradeSpec, Step
 from hotupgrade_api.resource_status import RememberedStatus, ResolvedImage
@@ -91,7 +92,14 @@ class AssessedPod(PodObservation, frozen=True, dict=True):
         """Returns what its container runs after a restart, as far as that is known."""
         if self.agent is None:
             return self.revision_label or self.first_revision
-        return self.restarted.get(self.agent.committed_revision, self.agent.committed_revision)
+        committed, progress = self.agent.committed_revision, self.agent.progress
+        # A pod that was restored without the webhook has its last image, and an empty store.
+        if self.twin and committed == IMAGE_REVISION:
+            if progress is None:
+                committed = self.twin.app.version.revision
+            elif progress.state not in FINAL and progress.revision != IMAGE_REVISION:
+                committed = progress.previous_revision
+        return self.restarted.get(committed, committed)
 
     @cached_property  # a plan needs it several times
     def headroom(self) -> Headroom | None:

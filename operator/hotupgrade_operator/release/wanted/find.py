@@ -20,7 +20,13 @@ from hotupgrade_operator.release.model.image_source import followed_scope, image
 from hotupgrade_operator.release.model.image_view import ImageView
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import Observation
-from hotupgrade_operator.release.model.resolution import Invalid, Resolution, Resolved, pinned_spec
+from hotupgrade_operator.release.model.resolution import (
+    Invalid,
+    Resolution,
+    Resolved,
+    pinned_spec,
+    spec_with_ref,
+)
 from hotupgrade_operator.release.model.revisions import (
     current_base,
     entry,
@@ -57,7 +63,7 @@ def _find(seen: Observation, now: datetime, unchecked: Resolution | None = None)
         invalid = Invalid(why)
     elif scope:
         followed = image.followed_image(seen)
-        named = image.spec_with_ref(named, followed)
+        named = spec_with_ref(named, followed)
     release = _classify(seen, follows=scope is not None, came_hot=bool(followed))
     # 2. The image's digest, command and stop signal. The spec is not accepted without them.
     found = invalid or unchecked or image.resolve(seen, release, named, scope)

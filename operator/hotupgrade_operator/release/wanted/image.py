@@ -12,8 +12,6 @@ import hashlib
 from dataclasses import replace
 from datetime import datetime
 
-import msgspec
-
 from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.resource import HotUpgradeSpec, OciSource
@@ -79,15 +77,6 @@ def followed_image(seen: Observation) -> str:
     in_pods = any(pod.first_image not in ("", image) for pod in got_hot)
     came_hot = stable(seen.memory).image == image or in_pods
     return image if came_hot or (seen.workload.held and not only_restarts) else ""
-
-
-def spec_with_ref(spec: HotUpgradeSpec, image: str) -> HotUpgradeSpec:
-    """Returns a spec that names the followed image. Without an image, it has no artifact."""
-    artifact, changed = spec.artifact, msgspec.structs.replace
-    if not (image and artifact and artifact.source and artifact.source.oci):
-        return changed(spec, artifact=None)
-    source = changed(artifact.source, oci=changed(artifact.source.oci, ref=image))
-    return changed(spec, artifact=changed(artifact, source=source))
 
 
 def resolve(

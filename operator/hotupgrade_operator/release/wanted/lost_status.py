@@ -9,15 +9,17 @@ from datetime import datetime
 
 from msgspec.structs import replace
 
+from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.resource import IMAGE_REVISION
-from hotupgrade_api.resource_status import HistoryEntry
-from hotupgrade_api.revision import program_of
+from hotupgrade_api.resource_status import HistoryEntry, ResolvedImage
+from hotupgrade_api.revision import program_of, revision_of
 from hotupgrade_api.stop_first import StartedVersion
 from hotupgrade_operator.objects.kube.timestamps import format_time
-from hotupgrade_operator.release.model.image_source import follows_workload
+from hotupgrade_operator.release.model.image_source import follows_workload, name_with_digest
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
+from hotupgrade_operator.release.model.resolution import pinned_spec, spec_with_ref
 from hotupgrade_operator.release.model.revisions import STABLE, entry
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 
@@ -56,8 +58,8 @@ def _with_stable(memory: Memory, found: HistoryEntry) -> Memory:
 def with_stable_revision(wanted: Wanted, now: datetime) -> Memory | None:
     """Takes the stable revision from the pods. It returns None if the status lacks none.
 
-    Only its ID is known. Each pod can roll back to it from its own store, but no other pod starts
-    with a revision only because an agent reports it.
+    Usually only its ID is known. Each pod can roll back to it from its own store, but no other pod
+    starts with a revision only because an agent reports it.
     """
     memory = wanted.seen.memory
     if memory.stable_revision != IMAGE_REVISION:
@@ -73,7 +75,20 @@ def with_stable_revision(wanted: Wanted, now: datetime) -> Memory | None:
         image=pod.running_image,
         time=format_time(now),
     )
+    if artifact := _whole_image_of(wanted, pod):
+        found = replace(found, artifact=artifact, version=found.version or artifact.version)
     return _with_stable(memory, found)
+
+
+def _whole_image_of(wanted: Wanted, pod: AssessedPod) -> Artifact | None:
+    """Returns the followed image that the app's container has got hot, if that is the artifact of
+    the pod's revision. A restored pod with a rejected image could otherwise not go back."""
+    if pod.twin is None or not pod.running_image:
+        return None
+    ref = pod.running_image
+    image = ResolvedImage(ref=ref, image=name_with_digest(ref, pod.image_id))
+    artifact = pinned_spec(spec_with_ref(wanted.seen.spec, ref), image).artifact
+    return artifact if revision_of(artifact) == program_of(pod.committed_revision) else None
 
 
 def pods_with_good_image(seen: Observation, image: str) -> list[PodObservation]:

@@ -143,7 +143,9 @@ def _image(pod: AssessedPod, version: Target, by_tag: bool) -> str:
     """Returns an empty text if the version is not of a followed image."""
     if program_of(version.revision) == IMAGE_REVISION:
         return pod.first_image
-    source = image_source(version.artifact)
+    source, app = image_source(version.artifact), pod.twin.app if pod.twin else None
+    if source is None and app and app.version.revision == program_of(version.revision):
+        return app.image  # a restore has dropped the artifact with the status
     if source is None or not version.image:
         return ""
     digest = "" if by_tag else image_digest(name_to_pull(source.ref, version.image))
