@@ -324,6 +324,12 @@ FOUND = (
         "DaemonSet 3 stateless Image repositories: good serving +0.3 kill-app; slow serving +0"
         " kill-operator / 1095 miss-webhook 10 lose-answer 78",
     ),
+    found(
+        "success-while-a-pod-lacks-the-named-version-and-no-operator-runs",
+        "Deployment 4 stateless Path webhook named repositories: good starting +0 scale-down;"
+        " good done +0 kill-operator +0 evict / 8869 false-error 79 miss-webhook 42 miss-webhook"
+        " 53",
+    ),
 )
 
 

@@ -52,6 +52,7 @@ BACK_OFF_SECONDS = 20  # and so long for the app's back-off, which never comes i
 LAST_CHECK_SECONDS = 20
 KUBELET_START_SECONDS = 20  # within this time, a new kubelet may report a ready pod as unready
 VERY_SLOW_SECONDS = 140  # two starts
+NO_HELP = "pods were replaced once, and that did not help"
 
 
 @dataclass(frozen=True)
@@ -274,6 +275,13 @@ class Player:
 
         self._wait(is_fixed, self._patience())
 
+    def _replace_pods_without_agent(self) -> None:
+        """The operator has given up, because a successor has missed the webhook too."""
+        for pod in map(Pod.of, self.site.list("pod")):
+            if not (pod.revision or pod.terminating):
+                self._note(f"a person deletes {pod.name}")
+                self.site.evict(pod.name)
+
     def _lacks_fix(self, pod: Object) -> bool:
         """Whether its label hides that it has another version than its successor would get."""
         if ready_message(self.site).startswith(f"{pod['metadata']['name']}: it was created with"):
@@ -382,6 +390,9 @@ class Player:
         if Event.KILL_KUBELET in events and self._was_rejected_as_unready():
             self._note("a person asks to retry after the kubelet's restart")
             self._retry(f"retry/kubelet-{len(self._checks)}")
+            deadline = now() + self._patience()
+        if first.exit_status and NO_HELP in ready_message(self.site):
+            self._replace_pods_without_agent()
             deadline = now() + self._patience()
         answers = self._wait(self._final_answers, deadline - now())
         if answers and first.exit_status == 0:  # saves a start of the command

@@ -12,11 +12,11 @@ from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.command_failed import CommandFailed
 from hotupgrade_kubectl.objects import older_status
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
-from hotupgrade_kubectl.objects.staleness import Counts, has_counts
+from hotupgrade_kubectl.objects.staleness import ADVICE, Counts, has_counts
 from hotupgrade_kubectl.output.console import show_line
 from hotupgrade_kubectl.output.progress import failure_lines, progress
 from hotupgrade_operator.for_plugin.objects import HOLD_FIELDS, Workload, follows_workload
-from hotupgrade_operator.for_plugin.statuses import Reason, may_roll
+from hotupgrade_operator.for_plugin.statuses import Reason, may_roll, revisions
 
 POLL_SECONDS = 0.5
 NOTICE_SECONDS = 10.0  # for an older operator to notice a new image of a followed workload
@@ -138,9 +138,24 @@ async def _state(cluster: Cluster, found: HotUpgrade, is_early: bool, has_rolled
     # Ready leaves out pods that start, but a rolling update ends only when its last pod is ready.
     if done and (rolls or (has_rolled and workload.ready_pods < (workload.replicas or 0))):
         done, text = False, f"{text}; the rollout of the {ref.kind} has not ended yet"
+    if done and not follows and (pod := await _pod_without_version(cluster, found)):
+        done, text = False, f"pod {pod} has no launcher, and so lacks the version, {ADVICE}"
     cannot_pull = follows and workload.rolling and _is_unavailable(found)
     rolls = rolls and not workload.only_unobserved
     return _State(text, found, done=done, failed=failed, cannot_pull=cannot_pull, rolls=rolls)
+
+
+async def _pod_without_version(cluster: Cluster, found: HotUpgrade) -> str:
+    """A pod that was created while no operator answered runs its image's program. The workload
+    counts it as ready, so only the pod shows that a named version's Ready is old."""
+    if not revisions.named_version(found.status, [found.status.stable_revision]):
+        return ""
+    try:
+        pods = await cluster.pods(found.name)
+    except Forbidden:  # a pipeline need not have that right
+        return ""
+    own = (pod for pod in pods if pod.is_of(found.spec.workload_ref) and pod.state == "Ready")
+    return next((pod.name for pod in own if not pod.is_injected), "")
 
 
 def _counts(workload: Workload) -> Counts:

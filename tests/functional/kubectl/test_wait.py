@@ -7,6 +7,7 @@ from urllib.parse import urlsplit
 import pytest
 import yaml
 
+from hotupgrade_api.pod_layout import AGENT_CONTAINER
 from hotupgrade_api.resource import ANNOTATION_INJECTED, LABEL_NAME
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.release.rollout.requests import MOST_CHARACTERS
@@ -288,6 +289,35 @@ async def test_wait_compares_a_stored_ready_with_the_workloads_ready_pods(
     answer = await plugin.run(*(WAIT if code else WAIT_LONG))
     words = f"{ready} of 3 pods of the Deployment are ready, so the status may be old"
     assert (answer.code, words in " ".join(answer.error.split())) == (code, bool(code))
+
+
+@pytest.mark.parametrize(
+    ("revision", "agent", "may_list", "code"),
+    [
+        ("abc", False, True, 1),
+        ("abc", True, True, 0),
+        ("image", False, True, 0),
+        ("abc", False, False, 0),
+    ],
+    ids=["no launcher", "launcher", "the image's program", "no right"],
+)
+async def test_wait_notices_a_pod_that_lacks_the_named_version(
+    plugin, front, *, revision, agent, may_list, code
+):
+    owner = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "web-a", "controller": True}
+    labels = {LABEL_NAME: "web", "pod-template-hash": "a"}
+    pod = {
+        "metadata": {"name": "web-a-1", "labels": labels, "ownerReferences": [owner]},
+        "spec": {"initContainers": [{"name": AGENT_CONTAINER}] * agent},
+        "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]},
+    }
+    await plugin.server.put(kind_of("pods"), "default", pod)
+    await plugin.server.put(kind_of("deployments"), "default", deployment("web:1"))
+    await name_version(plugin, stableRevision=revision)
+    if not may_list:
+        front.failures["pods"] = 403
+    answer = await plugin.run(*(WAIT if code else WAIT_LONG))
+    assert (answer.code, "web-a-1 has no launcher" in answer.error) == (code, bool(code))
 
 
 async def test_wait_for_a_named_version_ends_with_the_last_pod_of_a_rolling_update(plugin, front):
