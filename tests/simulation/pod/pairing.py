@@ -23,11 +23,12 @@ DARK_SECONDS = 5  # for so long, a twin keeps an unproven process after the othe
 
 class PairedLauncher(Launcher):
     """side: its part in a move. linked: the other launcher of that move, or of a keep. keep: the
-    keeper's upgrade. kept: the version and the beginning of the gap, while it keeps the sockets."""
+    keeper's upgrade. kept: the version and the beginning of the gap, while it keeps the sockets.
+    given: the giver's last serving process."""
 
     def __init__(self, container):
         super().__init__(container)
-        self.side = self.linked = self.keep = self.kept = None
+        self.side = self.linked = self.keep = self.kept = self.given = None
 
     @property
     def _other(self):
@@ -135,6 +136,7 @@ class PairedLauncher(Launcher):
         else:
             self.side, giver.side = Part.TAKING, Part.GIVING
             self.processes, self.serving = giver.running(), giver.serving
+            giver.given = giver.serving
             self.last_number = max(self.last_number, giver.last_number)
         self.linked, giver.linked = giver, self
         self.keep, self.has_socket = None, True
@@ -144,6 +146,8 @@ class PairedLauncher(Launcher):
         other = self.linked if self.side else None
         self.last_number = max(self.last_number, other.last_number if other else 0)
         process = super().launch(version, weight)
+        if self.side is Part.GIVING:
+            self.given = process
         if other:
             other.processes.append(process)
             other.last_number = self.last_number
@@ -181,7 +185,7 @@ class PairedLauncher(Launcher):
         """The other launcher has ended, or has given up."""
         if self.side is Part.GIVING:
             self.side = None
-            self.serve_again([each for each in self.processes if each.launcher is self][-1])
+            self.serve_again(self.given)
         elif self.active and not self.active.new.weight:
             ready = self.active.command.handoff.ready_timeout_seconds
             later(ready if self.role is Role.APP else DARK_SECONDS, self._end_dark, self.active)
