@@ -330,6 +330,10 @@ FOUND = (
         " good done +0 kill-operator +0 evict / 8869 false-error 79 miss-webhook 42 miss-webhook"
         " 53",
     ),
+    found(
+        "retry-takes-an-ending-pod-for-a-stuck-rollout",
+        "Deployment 2 stateless Path named: unconfigured starting +0 edit +0 kill-app / 4361",
+    ),
 )
 
 

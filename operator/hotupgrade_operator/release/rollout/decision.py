@@ -134,5 +134,6 @@ def _rolls_out_fix(wanted: Wanted, memory: Memory, target: Target) -> bool:
     crashes with the edit."""
     known, workload = entry(memory, target.revision), wanted.seen.workload
     has_failed = known is not None and known.result == REJECTED and not memory.started.revision
-    is_stuck = bool(workload.unrollable) or any(pod.keeps_crashing for pod in wanted.pods)
+    crashes = any(pod.keeps_crashing and not pod.is_ending for pod in wanted.pods)
+    is_stuck = bool(workload.unrollable) or crashes
     return has_failed and not wanted.follows_workload and workload.rolling and not is_stuck
