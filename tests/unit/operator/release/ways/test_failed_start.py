@@ -21,7 +21,7 @@ from tests.worlds.stopping_world import (
     stopping,
     until_last_pod_starts,
 )
-from tests.worlds.world import GOOD, world
+from tests.worlds.world import BAD, GOOD, world
 
 CRASHES = {"ready": False, "restarts": 3, "start_problem": "container web does not run: Error"}
 
@@ -396,3 +396,16 @@ def test_fix_replaces_a_restored_pod_that_crashes_with_a_failed_image(failed, ow
     for _ in range(3):
         w.reconcile()
     assert w.created_pods == replaced
+
+
+@pytest.mark.parametrize("is_paused", [False, True])
+def test_successor_of_a_crashing_pod_gets_the_next_named_version_unless_that_is_paused(is_paused):
+    w = stopping(GOOD, 1, "StatefulSet", CLAIMS, handoff=replace(NEVER, go_back=GoBack.NEVER))
+    w.exit_after_stop(until_last_pod_starts(w), times=2)
+    w.reconcile()
+    failed, pod = w.seen.status.started.revision, w.find("web-0")
+    w.put(replace(pod, agent=replace(pod.agent, launcher=None), **CRASHES))
+    w.apply(replace(w.seen.spec, artifact=BAD, paused=is_paused))
+    run(w, 3)
+    assert (w.seen.status.started.revision == failed) is is_paused
+    assert ("delete it, so that it gets this one" in w.message("Ready")) is not is_paused
