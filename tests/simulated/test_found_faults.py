@@ -334,6 +334,11 @@ FOUND = (
         "retry-takes-an-ending-pod-for-a-stuck-rollout",
         "Deployment 2 stateless Path named: unconfigured starting +0 edit +0 kill-app / 4361",
     ),
+    found(
+        "edited-daemon-set-forgets-the-pod-that-it-replaces",
+        "DaemonSet 2 stateless Path named: fails-once set +4 evict +4 release; good serving +4"
+        " release +4 edit / 6148",
+    ),
 )
 
 

@@ -43,6 +43,7 @@ class Workload:
     update_revision: str = ""
     generation: int = 0
     replicas: int | None = None
+    last_nodes: int = 0  # that a DaemonSet wanted, also if its controller has not seen the spec
     ready_pods: int = field(default=0, compare=False)  # as its controller has counted them
     created_pods: int = field(default=0, compare=False)  # likewise, ready or not
     rolling: bool = False

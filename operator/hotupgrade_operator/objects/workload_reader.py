@@ -93,6 +93,7 @@ def read_workload(raw: bytes, kind: str) -> Workload:
         generation=found.metadata.generation,
         update_revision="" if _is_unobserved(found) else found.status.update_revision,
         replicas=found.wanted_nodes if kind == "DaemonSet" else spec.replicas,
+        last_nodes=found.status.desired_number_scheduled,
         ready_pods=found.status.ready_replicas or found.status.number_ready,
         created_pods=found.status.replicas or found.status.current_number_scheduled,
         hold=hold,

@@ -99,12 +99,13 @@ class Facts:
     ) -> Self:
         """`followed` is the scope if the release is the workload's image, and else None."""
         workload, present = seen.workload, sum(not pod.is_ending for pod in seen.pods)
+        nodes = max(workload.last_nodes, present)  # a pod that is being replaced still counts
         if (kernel := seen.memory.injection.kernel) and not any(p.injected for p in seen.pods):
             workload = replace(workload, kernels=frozenset({kernel}))  # a launcher knows better
         return cls(
             spec=spec,
             workload=workload,
-            replicas=workload.replicas or max(present, workload.hold.replaced, 1),
+            replicas=workload.replicas or max(nodes, workload.hold.replaced, 1),
             scope=followed or scope_of(spec),
             changes_image=followed is not None or follows_workload(spec.artifact),
             changed=frozenset(),  # the webhook holds no other change
