@@ -21,8 +21,9 @@ class DeploymentController(Controller):
         if new:
             new = await self._annotate(found, new, old)
         wanted = str(found["spec"]["replicas"])
-        if any(_size(each) and _notes(each).get(DESIRED, wanted) != wanted for each in every):
-            await self._scale_all(found, [each for each in (*old, new) if each and _size(each)])
+        active = [each for each in (*old, new) if each and _size(each)]  # as the webhook left it
+        if any(_notes(each).get(DESIRED, wanted) != wanted for each in active):
+            await self._scale_all(found, active)
         elif _recreates(found):
             new = await self._recreate(found, new, old)
         else:
