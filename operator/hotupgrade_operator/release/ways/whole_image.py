@@ -56,7 +56,7 @@ def is_wanted(seen: Observation, so_far: PlanSoFar, pod: AssessedPod, revision: 
     """Returns whether the pod may get the image of this revision. The target stays until the
     template's next image is resolved. But the chart's policy refuses an image that nothing names
     any longer, and that refusal would make the next release roll."""
-    target, present = so_far.target, seen.workload.app(seen.spec.container).image
+    target, present = so_far.target, seen.workload.app(pod.record.container).image
     is_target = revision == target.revision and target.image in ("", present)
     return is_target or revision == stable_target(so_far.memory, pod).revision
 
