@@ -245,17 +245,23 @@ class LauncherProcess:
         assert answer.returncode == 0, f"{verb}: {answer.stderr}\n{log}"
         return answer.stdout
 
+    def generations(self) -> list[dict[str, Any]]:
+        """The launcher answers before it has started the first one."""
+        return list(self.status().get("generations", []))
+
+    def sockets(self) -> list[dict[str, Any]]:
+        return [s for g in self.generations() for s in g.get("sockets", [])]
+
     def states(self) -> list[str]:
-        return [g["state"] for g in self.status().get("generations", [])]  # none at the start
+        return [g["state"] for g in self.generations()]
 
     def pids(self) -> list[int]:
         """Of the running process generations, oldest first."""
-        return [g["pid"] for g in self.status()["generations"] if "pid" in g]
+        return [g["pid"] for g in self.generations() if "pid" in g]
 
     def queued(self) -> int:
         """How many connections wait to be accepted."""
-        sockets = [s for g in self.status()["generations"] for s in g.get("sockets", [])]
-        return sum(s.get("queued", 0) for s in sockets)
+        return sum(s.get("queued", 0) for s in self.sockets())
 
     def kill_descendant(self, pid: int, number: int = signal.SIGKILL) -> None:
         """Signals the process only if it descends from this launcher: PIDs are reused."""

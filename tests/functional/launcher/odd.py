@@ -68,5 +68,5 @@ def upgrade(launcher: LauncherProcess, version: str = "v2") -> None:
 
 def slots(launcher: LauncherProcess) -> list[int]:
     """The slots on which the newest process generation listens."""
-    sockets = launcher.status()["generations"][-1].get("sockets", [])
+    sockets = [s for g in launcher.generations()[-1:] for s in g.get("sockets", [])]
     return [slot for socket in sockets for slot in socket["slots"]]

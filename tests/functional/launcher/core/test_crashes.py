@@ -38,7 +38,7 @@ def crash_again(launcher: LauncherProcess) -> None:
     """Kills the app twice. The launcher then waits ten seconds before the next start."""
 
     def serving() -> list[int]:
-        return [g["pid"] for g in launcher.status()["generations"] if g["state"] == "serving"]
+        return [g["pid"] for g in launcher.generations() if g["state"] == "serving"]
 
     for _ in range(2):
         (pid,) = until("it serves", serving)

@@ -204,10 +204,7 @@ def test_unix_sockets_and_udp_flows_survive_a_new_launcher(tmp_path: Path) -> No
     path, port = tmp_path / "app.sock", server_port()
     command = [str(go_server("v1")), f"unix:{path}", f"udp:127.0.0.1:{port}"]
     with LauncherProcess(tmp_path, command, ["--rollback-window", "60s"]) as launcher:
-        until(
-            "both are there",
-            lambda: len(launcher.status()["generations"][0].get("sockets", [])) == 2,
-        )
+        until("both are there", lambda: len(launcher.sockets()) == 2)
         load = Load("http://unix/", "-unix", str(path))
         flow = Flow(port)
         assert flow.ask() == "v1"

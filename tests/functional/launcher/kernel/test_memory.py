@@ -104,9 +104,7 @@ def test_start_of_the_old_process_is_measured_and_its_peak_must_fit(cgroup, tmp_
     with LauncherProcess(tmp_path, command) as launcher:
 
         def cost():
-            return sum(
-                g.get("startCpuSeconds", 0) for g in launcher.status().get("generations", [])
-            )
+            return sum(g.get("startCpuSeconds", 0) for g in launcher.generations())
 
         # Under emulation, the first listener alone costs that much.
         until("the second listener", lambda: listens("127.0.0.1", port))

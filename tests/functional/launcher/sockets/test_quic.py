@@ -39,7 +39,7 @@ def test_open_quic_connections_stay_with_their_process_during_an_upgrade(tmp_pat
     options = ["--rollback-window", "60s", "--lame-duck", "30s"]
     command = [quic(), "serve", f"127.0.0.1:{port}"]
     with LauncherProcess(tmp_path, command, options) as launcher:
-        until("it serves", lambda: launcher.status()["generations"][0].get("sockets"))
+        until("it serves", launcher.sockets)
         begun = [Connection(port) for _ in range(3)]
         assert [c.ask() for c in begun] == ["v1"] * 3
         launcher.must("upgrade", "--exec", quic("v2"))

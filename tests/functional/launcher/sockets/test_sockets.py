@@ -21,8 +21,7 @@ from tests.functional.launcher_process import (
 
 
 def addresses(launcher: LauncherProcess) -> set[str]:
-    generations = launcher.status()["generations"]
-    return {s["address"] for g in generations for s in g.get("sockets", [])}
+    return {each["address"] for each in launcher.sockets()}
 
 
 def test_wildcards_of_both_families_are_upgraded_together(tmp_path: Path) -> None:

@@ -7,7 +7,6 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -38,10 +37,6 @@ KINDS: dict[str, Callable[[int], list[str]]] = {
 }
 
 
-def sockets(launcher: LauncherProcess) -> list[dict[str, Any]]:
-    return [s for g in launcher.status()["generations"] for s in g.get("sockets", [])]
-
-
 @pytest.mark.parametrize("under", [[], NO_RIGHTS], ids=["flows", "sources"])
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.long_cases("go-sources", "asyncio-flows")
@@ -50,9 +45,9 @@ def test_upgrades_and_rollbacks_lose_no_datagram(
 ) -> None:
     port = server_port()
     with LauncherProcess(tmp_path, KINDS[kind](port), QUICK, under=under) as launcher:
-        until("it serves", lambda: sockets(launcher))
-        assert sockets(launcher)[0]["address"] == f"udp:127.0.0.1:{port}"
-        assert sockets(launcher)[0]["steering"] == ("sources" if under else "flows")
+        until("it serves", launcher.sockets)
+        assert launcher.sockets()[0]["address"] == f"udp:127.0.0.1:{port}"
+        assert launcher.sockets()[0]["steering"] == ("sources" if under else "flows")
         traffic = Traffic(port)
         for number in range(UPGRADES):
             launcher.must("upgrade", "--env", f"VERSION=u{number}")
@@ -70,7 +65,7 @@ def test_udp_flow_stays_with_its_process_until_the_drain_ends(tmp_path: Path) ->
     port = server_port()
     options = ["--rollback-window", "60s", "--lame-duck", "2s"]
     with LauncherProcess(tmp_path, KINDS["asyncio"](port), options) as launcher:
-        until("it serves", lambda: sockets(launcher))
+        until("it serves", launcher.sockets)
         old = Flow(port)
         assert old.ask() == "v1"
         launcher.must("upgrade", "--hold", "--env", "VERSION=v2")
@@ -104,7 +99,7 @@ def test_port_for_each_query_takes_little_memory_and_the_servers_flows_stay(tmp_
 
         until("the last query", has_ended, 240)  # the race detector makes each bind slow
         assert FULL_TABLE_BYTES < max(held) < 16 << 20
-        until("only the server's addresses are left", lambda: len(sockets(launcher)) == 4)
+        until("only the server's addresses are left", lambda: len(launcher.sockets()) == 4)
         quiet = Flow(port, host="127.0.0.3")
         assert quiet.ask() == "v1"
         many = grown_table(port, "127.0.0.4", launcher.process.pid)
@@ -122,7 +117,7 @@ def test_idle_udp_flow_moves_to_the_new_version_and_active_one_delays_the_drain(
     port = server_port()
     options = ["--rollback-window", "60s", "--lame-duck", "10m", "--flow-idle", "3s"]
     with LauncherProcess(tmp_path, KINDS["asyncio"](port), options) as launcher:
-        until("it serves", lambda: sockets(launcher))
+        until("it serves", launcher.sockets)
         launcher.must("upgrade", "--env", "VERSION=v2", "--hold")  # no flow ages during the start
         active, idle = Flow(port), Flow(port)
         assert active.ask() == idle.ask() == "v1"
@@ -141,7 +136,7 @@ def test_idle_udp_flow_moves_to_the_new_version_and_active_one_delays_the_drain(
 def test_udp_flow_without_privileges_stays_while_the_weights_do_not_change(tmp_path: Path) -> None:
     port = server_port()
     with LauncherProcess(tmp_path, KINDS["asyncio"](port), under=NO_RIGHTS) as launcher:
-        until("it serves", lambda: sockets(launcher))
+        until("it serves", launcher.sockets)
         launcher.must("upgrade", "--hold", "--env", "VERSION=v2")
         launcher.must("weight", "50")
         flows = [Flow(port) for _ in range(60)]
@@ -157,7 +152,7 @@ def test_udp_flow_without_privileges_stays_while_the_weights_do_not_change(tmp_p
 def test_datagram_waits_until_a_killed_app_is_restarted(tmp_path: Path) -> None:
     port = server_port()
     with LauncherProcess(tmp_path, KINDS["asyncio"](port)) as launcher:
-        until("it serves", lambda: sockets(launcher))
+        until("it serves", launcher.sockets)
         flow = Flow(port)
         assert flow.ask() == "v1"
         launcher.kill_descendant(launcher.pids()[0])
@@ -230,7 +225,7 @@ def test_socket_that_is_connected_long_after_its_bind_gets_no_other_client(
     port = server_port()
     command = odd_server("connects_another_socket", port)
     with LauncherProcess(tmp_path, command, QUICK, {"PAUSE": "0.2", **env}) as launcher:
-        until("it serves", lambda: sockets(launcher))
+        until("it serves", launcher.sockets)
         launcher.must("upgrade", "--hold", "--env", "VERSION=v2")
         assert asked_once(port) == "v1"
         with ThreadPoolExecutor(10) as clients:

@@ -7,7 +7,6 @@ import sys
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -57,10 +56,6 @@ KINDS = {
 }
 
 
-def sockets(launcher: LauncherProcess) -> list[dict[str, Any]]:
-    return [s for g in launcher.status()["generations"] for s in g.get("sockets", [])]
-
-
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.long_cases("node", "asyncio")
 def test_upgrades_and_rollbacks_refuse_no_unix_connection(kind: str, tmp_path: Path) -> None:
@@ -95,7 +90,7 @@ def test_new_process_has_its_own_path_until_the_flip(tmp_path: Path) -> None:
     with LauncherProcess(tmp_path, _asyncio(tmp_path, path)) as launcher:
         until("the server listens", lambda: path.exists() and connects(path))
         launcher.must("upgrade", "--hold", "--env", "VERSION=v2")
-        old, new = sockets(launcher)
+        old, new = launcher.sockets()
         assert old["address"] == new["address"] == f"unix:{path}"
         assert versions(path) == {"v1"}
         assert versions(new["probePath"]) == {"v2"}
@@ -159,7 +154,7 @@ def test_unix_socket_has_the_path_umask_and_mode_of_the_app(tmp_path: Path) -> N
     with LauncherProcess(tmp_path, command) as launcher:
         until("it listens", report.exists)
         path = tmp_path / "app.sock"
-        assert sockets(launcher)[0]["address"] == f"unix:{path}"
+        assert launcher.sockets()[0]["address"] == f"unix:{path}"
         assert stat.S_IMODE(path.stat().st_mode) == 0o700
         launcher.must("upgrade", "--hold")
         path.chmod(0o770)  # a program may do so after bind; the new socket must get it
@@ -172,7 +167,7 @@ def test_excluded_unix_socket_is_not_handed_over(tmp_path: Path) -> None:
     options = ["--exclude", "unix:*", "--drain", "2s"]
     with LauncherProcess(tmp_path, odd_server("renames_path", 0, path), options) as launcher:
         until("the server listens", lambda: path.exists() and connects(path))
-        assert (sockets(launcher), hidden(path)) == ([], [])
+        assert (launcher.sockets(), hidden(path)) == ([], [])
     assert path.exists()  # this server does not remove it
 
 
@@ -181,7 +176,7 @@ def test_abstract_unix_socket_is_shared_during_an_upgrade(tmp_path: Path) -> Non
     options = ["--rollback-window", "50ms"]
     command = [str(go_server("v1")), f"unix:{name}"]
     with LauncherProcess(tmp_path, command, options) as launcher:
-        until("it listens", lambda: sockets(launcher))
+        until("it listens", launcher.sockets)
         load = unix_load(name, "-at-least", "200")
         for _ in range(UPGRADES):
             launcher.must("upgrade", "--exec", str(go_server("v2")))
@@ -191,7 +186,7 @@ def test_abstract_unix_socket_is_shared_during_an_upgrade(tmp_path: Path) -> Non
         report = load.stop()
         assert set(report.get("errors", {})) <= {"reset", "closed", "broken pipe"}, report
         assert versions(name) == {"v2"}
-        assert {s["steering"] for s in sockets(launcher)} == {"shared"}
+        assert {s["steering"] for s in launcher.sockets()} == {"shared"}
 
 
 def test_path_that_each_process_renames_into_place_leads_to_the_new_one(tmp_path: Path) -> None:
