@@ -84,9 +84,11 @@ def begun(
     """
     state, stop = PodState.FETCHING, StopProgress() if command.stop_first else None
     before = previous.progress.state if previous else PodState.COMMITTED  # not final in a recovery
-    if previous and previous.in_gap and (last := previous.progress.stop_first):  # nothing serves
+    last = previous.progress.stop_first if previous and _nothing_serves(previous, serving) else None
+    if last:
         command = replace(command, stop_first=command.stop_first or StopFirst())
-        serving, stop = current, StopProgress(withdrawn=last.withdrawn, gap_since=last.gap_since)
+        stop = StopProgress(withdrawn=last.withdrawn, gap_since=last.gap_since or now)
+        serving = current
     elif command.revision == serving and before not in (PodState.PROBING, PodState.ROLLING_BACK):
         state = (
             PodState.COMMITTED if serving == current and before in FINAL else PodState.COMMITTING
@@ -104,6 +106,13 @@ def begun(
     )
     past = (*previous.past, previous.reported.id)[-MOST_PAST:] if previous else ()
     return Journal(command=command, progress=progress, past=past, weight=100 if stop else 0)
+
+
+def _nothing_serves(journal: Journal, serving: str) -> bool:
+    """A recovery's process may have crashed before the driver has noticed. The launcher then names
+    the revision before it, whose process has ended, so an undo must still start one."""
+    progress = journal.progress
+    return journal.in_gap or (progress.state not in FINAL and progress.revision != serving)
 
 
 def recovered(launcher: LauncherStatus, current: str, now: float) -> Journal | None:

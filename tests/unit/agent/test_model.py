@@ -89,6 +89,15 @@ def test_container_that_restarts_just_before_the_start_of_a_recovery_is_not_stop
     assert [each.runs for each in app.processes if each.ledger] == [True]
 
 
+@pytest.mark.parametrize("way", ["stop", "keeper"])
+def test_undo_just_after_the_crash_of_a_recovery_starts_the_previous_version(way, tmp_path):
+    release = Release(way, version="crashes")
+    lines = play(release, tmp_path, {}).lines
+    crashed = "recovery-1.u1 watching, launcher rolledBack"
+    step = next(at for at, line in enumerate(lines) if crashed in line)
+    assert play(release, tmp_path, {step: "undo"}).pod.app.serving.version.revision == OLD
+
+
 @pytest.mark.parametrize(
     "seed", [0, *(pytest.param(n, marks=pytest.mark.long) for n in range(1, 20))]
 )
