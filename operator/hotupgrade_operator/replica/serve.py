@@ -25,6 +25,7 @@ from hotupgrade_operator.clients.certs.rotation import CertificateRotation, Unus
 from hotupgrade_operator.clients.certs.store import CertificateStore
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.controller import queue
+from hotupgrade_operator.features.autoscalers import resource_autoscaler
 from hotupgrade_operator.replica.kopf_session import KopfSession
 from hotupgrade_operator.replica.leader import Leader
 from hotupgrade_operator.replica.leader_election import Lease
@@ -35,6 +36,8 @@ from hotupgrade_operator.runtime.tasks import run_in_loop, run_until_one_ends
 
 log = logging.getLogger("hotupgrade.operator")
 
+# Of pods and autoscalers. Without a connection for each, reconciles would wait for one forever.
+WATCHES_PER_NAMESPACE = 1 + len(resource_autoscaler.KINDS)
 # How long a replica that lost the Lease serves admission: until its readiness probe fails, and the
 # API server sends it no more pods. After SIGTERM, the chart's preStop hook has waited for that.
 UNREADY_SECONDS = 10.0
@@ -107,7 +110,7 @@ async def _serve(settings: Settings, stopped: Future[None], reconcile: Reconcile
     """Until `stopped` is done. Raises CannotStart or LeaseLost."""
     stop = asyncio.Event()
     asyncio.wrap_future(stopped).add_done_callback(lambda _: stop.set())
-    await load_configuration(watches=len(settings.served_namespaces))
+    await load_configuration(watches=WATCHES_PER_NAMESPACE * len(settings.served_namespaces))
     async with AsyncExitStack() as stack:
         admission_api = await stack.enter_async_context(retrying_client())
         lease_api = await stack.enter_async_context(retrying_client())
