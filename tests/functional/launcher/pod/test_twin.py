@@ -198,8 +198,13 @@ def test_taker_gives_up_an_unproven_version_after_the_giver_has_ended(
 
 
 @pytest.mark.long  # the link's timeout is a minute
-def test_dark_taker_exits_if_the_giver_freezes_in_its_turn(containers: Pod, port: int) -> None:
+def test_dark_taker_exits_if_the_giver_freezes_in_its_turn(
+    containers: Pod, port: int, folder: Path
+) -> None:
     app, twin = containers
+    # A traced process would freeze with its launcher.
+    app.run(server(folder, "v1", f"127.0.0.1:{port}"), options=["--calls-itself=false"])
+    app.serves()
     one, other = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     with one, other:
         app.say("give", one)
