@@ -9,6 +9,10 @@ def format_time(now: datetime) -> str:
     return now.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
+def format_unix_time(seconds: float) -> str:
+    return format_time(datetime.fromtimestamp(seconds, UTC))
+
+
 def format_exact_time(now: datetime) -> str:
     """Adds microseconds, as metav1.MicroTime does. Waits of about a second need them."""
     return now.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")

@@ -2,13 +2,12 @@
 
 from collections.abc import Iterable
 from dataclasses import dataclass
-from datetime import UTC, datetime
 
 from hotupgrade_api.launcher_messages import Base
 from hotupgrade_api.resource import IMAGE_REVISION, Artifact, HotUpgradeSpec
 from hotupgrade_api.resource_status import HistoryEntry, RememberedStatus
 from hotupgrade_api.revision import program_of, restart_of, revision_of, with_restart
-from hotupgrade_operator.objects.kube.timestamps import format_time
+from hotupgrade_operator.objects.kube.timestamps import format_unix_time
 from hotupgrade_operator.release.model.image_source import follows_workload, with_digest
 from hotupgrade_operator.release.model.observation import Observation
 
@@ -123,7 +122,7 @@ def version_name(revision: str, version: str, memory: RememberedStatus) -> str:
     is_shared = any(name == version and program_of(other) not in same for other, name in known)
     notes = [program] if version and is_shared else []
     if restart:
-        notes.append(f"restart of {format_time(datetime.fromtimestamp(restart, UTC))}")
+        notes.append(f"restart of {format_unix_time(restart)}")
     return (version or program or "unknown") + (f" ({', '.join(notes)})" if notes else "")
 
 

@@ -4,11 +4,15 @@ A large fleet always has a young pod that still runs the previous revision. If e
 the new revision at the same moment, it would never become stable.
 """
 
-from datetime import UTC, datetime
+from datetime import datetime
 
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import RememberedStatus
-from hotupgrade_operator.objects.kube.timestamps import format_time, is_before, seconds_since
+from hotupgrade_operator.objects.kube.timestamps import (
+    format_unix_time,
+    is_before,
+    seconds_since,
+)
 from hotupgrade_operator.release.model.standing import NOT_COUNTED, Standing, Standings
 from hotupgrade_operator.release.model.wanted import AssessedPod
 
@@ -66,6 +70,6 @@ def turned_unready(standings: Standings, revision: str) -> AssessedPod | None:
         counts = runs or (progress.state is PodState.COMMITTED and also_committed)
         # Both times are from the node's clock. RFC 3339 texts in UTC sort by time.
         since = progress.weighted_at or progress.flipped_at or progress.started_at
-        if counts and pod.unready_since >= format_time(datetime.fromtimestamp(since, UTC)):
+        if counts and pod.unready_since >= format_unix_time(since):
             return pod
     return None

@@ -4,12 +4,11 @@ A revision is made for one image, so a pod with another image goes back to its o
 """
 
 from collections.abc import Collection, Iterable
-from datetime import UTC, datetime
 
 from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.revision import program_of, restart_of
 from hotupgrade_api.stop_first import Permit
-from hotupgrade_operator.objects.kube.timestamps import format_time, is_before
+from hotupgrade_operator.objects.kube.timestamps import format_unix_time, is_before
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.revisions import IMAGE, Target, entry, stable
@@ -115,7 +114,7 @@ def _may_be_unready_by_release(memory: Memory, pod: AssessedPod) -> bool:
         return False
     if pod.is_down or pod.recovery:
         return True
-    began = format_time(datetime.fromtimestamp(pod.progress.started_at, UTC))
+    began = format_unix_time(pod.progress.started_at)
     known = entry(memory, memory.stable_revision)
     if known and is_before(began, known.time):
         return False
@@ -128,10 +127,7 @@ def _is_unready_by_its_stop(pod: AssessedPod, target: Target) -> bool:
     progress = pod.progress
     if progress is None or pod.stop is None or progress.revision != target.revision:
         return False
-    began, ended = (
-        format_time(datetime.fromtimestamp(each, UTC))
-        for each in (progress.started_at, progress.finished_at)
-    )
+    began, ended = format_unix_time(progress.started_at), format_unix_time(progress.finished_at)
     return began <= pod.unready_since <= ended
 
 

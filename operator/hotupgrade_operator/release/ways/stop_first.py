@@ -21,11 +21,15 @@ one. With Recreate, all pods stop together. failed_start.py says what follows a 
 
 import dataclasses
 from collections.abc import Collection, Iterable
-from datetime import UTC, datetime
+from datetime import datetime
 
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.stop_first import GapStatus, Permit, StopFirst
-from hotupgrade_operator.objects.kube.timestamps import format_time, is_before, seconds_since
+from hotupgrade_operator.objects.kube.timestamps import (
+    format_unix_time,
+    is_before,
+    seconds_since,
+)
 from hotupgrade_operator.release.delivery.table import pod_obstacles
 from hotupgrade_operator.release.model.actions import (
     PlanSoFar,
@@ -175,7 +179,7 @@ def _is_available(wanted: Wanted, memory: Memory, pod: AssessedPod, now: datetim
     seconds = max(rules.min_ready_seconds, LOAD_BALANCER_SECONDS if pod.has_outdated_gate else 0)
     if (progress := pod.progress) and pod.stop and pod.stop.started:
         released = progress.weighted_at or progress.flipped_at or progress.finished_at
-        since = max(since, format_time(datetime.fromtimestamp(released, UTC)))
+        since = max(since, format_unix_time(released))
         seconds = max(seconds, wanted.first_wave_seconds)
     return dataclasses.replace(rules, min_ready_seconds=seconds).is_available(since, now)
 
