@@ -48,6 +48,7 @@ class Pod:
     processes: list[subprocess.Popen[bytes]] = field(default_factory=list)
     # By the operator's certificate. Tests poll, and to make one for each request is slow.
     _openers: dict[bytes, urllib.request.OpenerDirector] = field(default_factory=dict, init=False)
+    _unanswered: list[str] = field(default_factory=list, init=False)  # the requests' methods
 
     def __enter__(self) -> Self:
         self.store = self.directory / "store"
@@ -109,6 +110,9 @@ class Pod:
         return [int(c) for c in Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
 
     def kill_python(self) -> None:
+        """A proxy calls it at a launcher command, which can come before the answer to the request
+        that has caused it. The test would then lose that answer at random."""
+        until("the agent has answered each command", lambda: set(self._unanswered) <= {"GET"})
         for child in self.python():
             os.kill(child, signal.SIGKILL)
 
@@ -132,12 +136,15 @@ class Pod:
         if (pem := self.operator_pem.read_bytes()) not in self._openers:
             https = urllib.request.HTTPSHandler(context=self.as_operator())
             self._openers[pem] = urllib.request.build_opener(https)
+        self._unanswered.append(method)
         try:
             with self._openers[pem].open(request, timeout=30) as answer:
                 return answer.status, json.loads(answer.read() or "null")
         except urllib.error.HTTPError as error:
             text = error.read()
             return error.code, json.loads(text) if text.startswith(b"{") else text.decode()
+        finally:
+            self._unanswered.remove(method)
 
     def status(self) -> dict[str, Any]:
         status, answer = self.request("GET", STATUS_PATH)
