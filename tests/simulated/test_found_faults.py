@@ -339,6 +339,11 @@ FOUND = (
         "DaemonSet 2 stateless Path named: fails-once set +4 evict +4 release; good serving +4"
         " release +4 edit / 6148",
     ),
+    found(
+        "late-watch-shows-a-crashing-pod-that-was-replaced",
+        "Deployment 1 database Image webhook repositories: unconfigured done +2 lose-sandbox"
+        " +0.6 scale-to-zero / 866 stale-watches 16",
+    ),
 )
 
 

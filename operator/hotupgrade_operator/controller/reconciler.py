@@ -28,6 +28,7 @@ from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.rollout.waves import first_wave_left
+from hotupgrade_operator.release.status.completion import pods_of_new_stall
 from hotupgrade_operator.release.status.render import is_second, render, second_status
 from hotupgrade_operator.release.wanted.find import find_wanted
 from hotupgrade_operator.release.wanted.injection import next_check_seconds
@@ -121,6 +122,11 @@ class Reconciler:
         plan = await self._network.prepare(wanted, make_plan(wanted, now, views))
         plan = with_held_autoscalers(wanted, views.autoscalers, plan)
         status = self._reporter.amend(wanted, plan, render(wanted, plan, now), now)
+        # A stall fails the pipeline, and a late watch may show a pod that has been replaced.
+        blamed = pods_of_new_stall(wanted, plan)
+        if blamed and blamed - await self._cluster.list_remaining_pods(resource.key):
+            self._idle.reset(resource.key)
+            return CHANGING_SECONDS
         # 3. Write the status.
         if status != observed.status:  # `wanted.seen` also has what a lost status knew
             await self._write(wanted.seen, plan, status, version, now)

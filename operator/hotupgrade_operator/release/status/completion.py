@@ -140,6 +140,14 @@ def stall(wanted: Wanted, plan: Plan) -> ConditionContent | None:
     return false(obstacle.cause.value, text)
 
 
+def pods_of_new_stall(wanted: Wanted, plan: Plan) -> frozenset[str]:
+    """Returns the UIDs of the unfinished pods, if there is a stall that the status lacks so far."""
+    found = stall(wanted, plan)
+    if found is None or found.reason == last_ready_reason(wanted):
+        return frozenset()
+    return frozenset(pod.uid for pod, where in plan.standings if where not in FINISHED)
+
+
 def is_scaled_to_zero(wanted: Wanted) -> bool:
     return wanted.seen.workload.replicas == 0 and not wanted.pods
 
