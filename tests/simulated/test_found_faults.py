@@ -344,6 +344,11 @@ FOUND = (
         "Deployment 1 database Image webhook repositories: unconfigured done +2 lose-sandbox"
         " +0.6 scale-to-zero / 866 stale-watches 16",
     ),
+    found(
+        "deleted-hotupgrade-replaces-a-pod-that-has-only-compared",
+        "StatefulSet 1 database Path digests: fails-once stopping +1 scale-to-zero +0.3 restore"
+        " +4 delete-hotupgrade / 5267",
+    ),
 )
 
 

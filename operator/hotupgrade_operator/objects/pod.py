@@ -106,7 +106,8 @@ class Pod(ObjectName, frozen=True, gc=False):
     def has_had_release(self) -> bool:
         """Returns whether a hot upgrade may have begun in it. Its label alone may be behind."""
         notes, is_first = self.metadata.annotations, self.revision in ("", resource.IMAGE_REVISION)
-        is_changed = bool(self.all_tries or notes.image or notes.image_changes) or not is_first
+        added = any(not each.name.startswith(image_container.COMPARING) for each in self.all_tries)
+        is_changed = bool(added or notes.image or notes.image_changes) or not is_first
         return is_changed and not self.metadata.deletion_timestamp
 
     @property
