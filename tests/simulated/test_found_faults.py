@@ -349,6 +349,11 @@ FOUND = (
         "StatefulSet 1 database Path digests: fails-once stopping +1 scale-to-zero +0.3 restore"
         " +4 delete-hotupgrade / 5267",
     ),
+    found(
+        "late-watch-hides-that-a-withdrawn-pod-is-ready",
+        "DaemonSet 2 stateless Path webhook named: slow set +0.6 evict +0.3 restore / 5215"
+        " kill-after-write 25 stale-watches 19",
+    ),
 )
 
 

@@ -1,5 +1,6 @@
 """Carries out the actions of a plan on one pod: commands to its agent, and changes of the pod."""
 
+import asyncio
 import logging
 
 from hotupgrade_api import clock
@@ -36,6 +37,8 @@ from hotupgrade_operator.release.ways.started_version import version_to_restore
 from hotupgrade_operator.runtime import metrics
 
 log = logging.getLogger("hotupgrade.operator")
+
+REPORT_SECONDS = 1.0  # for a kubelet to report that a readiness probe has passed
 
 
 class PodActions:
@@ -99,7 +102,7 @@ class PodActions:
             case actions.SetWeight():
                 return await agents.set_weight(address, agent_commands.weight_request(action, seen))
             case actions.SetPermit():
-                return await agents.permit(address, await self._prepare_permit(wanted, action))
+                return await self._permit(wanted, action, address)
             case actions.Promote():
                 return await agents.promote(address, agent_commands.promote_request(action, seen))
             case actions.Adopt():
@@ -139,6 +142,23 @@ class PodActions:
                 return await resizes.enlarge(pod, app, action.limit_bytes)
             case actions.GiveBack():
                 return await resizes.give_back(pod, action.refused)
+
+    async def _permit(
+        self, wanted: Wanted, action: actions.SetPermit, address: str
+    ) -> AgentStatus | None:
+        """A withdrawn pod does not hold its clients back, so it must really be unready when it
+        stops. It may have become ready just before its withdrawal, and the kubelet or the watch may
+        not have reported that yet."""
+        pod = self._pods.find_same((wanted.seen.namespace, action.pod.name), action.pod.uid)
+        if pod and action.pod.has_only_withdrawn and action.permit.includes(Permit.STOP):
+            latest = await self._cluster.read_pod(pod)
+            if latest and latest.ready and not action.pod.ready:
+                self._pods.update(latest)
+                return None
+        answer = await self._agents.permit(address, await self._prepare_permit(wanted, action))
+        if action.permit is Permit.WITHDRAW and not action.pod.ready:
+            await asyncio.sleep(REPORT_SECONDS)
+        return answer
 
     async def _prepare_permit(self, wanted: Wanted, action: actions.SetPermit) -> PermitRequest:
         """Before a stop, it publishes the next image or named version: a backup must have that
