@@ -354,6 +354,11 @@ FOUND = (
         "DaemonSet 2 stateless Path webhook named: slow set +0.6 evict +0.3 restore / 5215"
         " kill-after-write 25 stale-watches 19",
     ),
+    found(
+        "undo-that-missed-the-webhook-succeeds-while-a-pod-is-down",
+        "DaemonSet 3 stateless Image webhook repositories: broken starting +0.3 kill-operator +0"
+        " undo / 97",
+    ),
 )
 
 

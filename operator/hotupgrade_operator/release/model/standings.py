@@ -31,10 +31,10 @@ def find_standings(
     if target.revision != memory.stable_revision:
         return found
     # A pod that booted the stable revision is done, ready or not. One that an undone release has
-    # stopped must serve again first, or the undo would succeed while that pod is down.
-    is_named = wanted.release is Release.NAMED
-    is_undone = wanted.release is Release.UNDO or (is_named and memory.has_open_release)
-
+    # stopped must serve again first, or the undo would succeed while that pod is down. An undo has
+    # no hold if it is that of a named version, or has missed the webhook.
+    is_unheld = memory.has_open_release and not wanted.release.holds_rollout
+    is_undone = wanted.release is Release.UNDO or is_unheld
     is_open = wanted.release.holds_rollout or memory.has_open_release
 
     def is_done(pod: AssessedPod) -> bool:
