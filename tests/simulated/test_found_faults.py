@@ -359,6 +359,11 @@ FOUND = (
         "DaemonSet 3 stateless Image webhook repositories: broken starting +0.3 kill-operator +0"
         " undo / 97",
     ),
+    found(
+        "only-one-leader-stays-after-two-changes-of-leader",
+        "Deployment 1 migration Image quota: broken failed +0.6 edit +0 release / 8804"
+        " two-leaders 12 two-leaders 10",
+    ),
 )
 
 

@@ -57,8 +57,9 @@ class Mishaps:
         if mishap is Mishap.KILL_BEFORE_WRITE:
             operator.kill_leader(leader)
         elif mishap is Mishap.TWO_LEADERS:
+            for former in operator.leaders:  # the writer may have lost the Lease already
+                later(TWO_LEADERS_SECONDS, operator.kill_leader, former)
             operator.start_leader()
-            later(TWO_LEADERS_SECONDS, operator.kill_leader, leader)
         elif mishap is Mishap.REFUSE_REVISIONS:
             self._world.server.admission.guards_revisions = True
         elif mishap in (Mishap.STALE_WATCHES, Mishap.SLOW_AGENTS):
