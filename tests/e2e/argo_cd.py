@@ -11,7 +11,7 @@ from pathlib import Path
 import yaml
 
 from tests.cluster import conda
-from tests.e2e.cluster import TIMEOUT, Cluster, Object
+from tests.e2e.cluster import Cluster, Object
 from tests.e2e.daemon import running
 from tests.e2e.manifests import schemaless_crd
 from tests.e2e.namespace import Namespace
@@ -132,7 +132,7 @@ class Application:
 def _configure(home: Namespace) -> None:
     kinds = ("Application", "AppProject")  # the package has only the program
     home.cluster.apply(*(schemaless_crd(API, each, f"{each.lower()}s") for each in kinds))
-    home.kubectl("wait", "crd", "--all", "--for=condition=Established", TIMEOUT)
+    home.cluster.await_crds()
     anywhere = {"sourceRepos": ["*"], "destinations": [{"server": "*", "namespace": "*"}]}
     home.apply(
         _object("v1", "ConfigMap", "argocd-cm"),

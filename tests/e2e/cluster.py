@@ -42,6 +42,7 @@ PATHS = {  # kind, in lower case -> its API path and plural
     "mutatingwebhookconfiguration": (ADMISSION, "mutatingwebhookconfigurations"),
     "validatingadmissionpolicy": (ADMISSION, "validatingadmissionpolicies"),
     "validatingadmissionpolicybinding": (ADMISSION, "validatingadmissionpolicybindings"),
+    "crd": ("/apis/apiextensions.k8s.io/v1", "customresourcedefinitions"),
     "lease": ("/apis/coordination.k8s.io/v1", "leases"),
     "application": ("/apis/argoproj.io/v1alpha1", "applications"),
     "hotupgrade": ("/apis/hotupgrade.io/v1alpha1", "hotupgrades"),
@@ -71,6 +72,15 @@ class Cluster:
         """Waits for its service account, without which the API server refuses pods."""
         self._api.create("/api/v1/namespaces", {"metadata": {"name": name, "labels": labels}})
         until("a service account", lambda: self.get("serviceaccount", name, "default"))
+
+    def await_crds(self) -> None:
+        """Waits until all are established. `kubectl wait` fails if one has no conditions yet."""
+
+        def is_established(crd: Object) -> bool:
+            conditions = crd["status"].get("conditions") or []
+            return any(c["type"] == "Established" and c["status"] == "True" for c in conditions)
+
+        until("established CRDs", lambda: all(map(is_established, self.list("crd", ""))))
 
     def delete_namespace(self, name: str) -> None:
         """Does not wait until it is gone."""

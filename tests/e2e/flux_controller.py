@@ -17,7 +17,7 @@ from socketserver import TCPServer
 import yaml
 
 from tests.cluster import flux
-from tests.e2e.cluster import TIMEOUT, Cluster, Object
+from tests.e2e.cluster import Cluster, Object
 from tests.e2e.daemon import running
 from tests.e2e.http_endpoint import LOOPBACK
 from tests.e2e.manifests import schemaless_crd
@@ -39,7 +39,7 @@ def flux_controller(cluster: Cluster, folder: Path) -> Iterator[str]:
     built = flux.build()
     cluster.kubectl("create", "-f", str(built / "crds"))
     cluster.apply(*(schemaless_crd(SOURCE_API, kind, plural) for kind, plural in SOURCES.items()))
-    cluster.kubectl("wait", "crd", "--all", "--for=condition=Established", TIMEOUT)
+    cluster.await_crds()
     command = ["env", f"TMPDIR={folder}", str(built / "kustomize-controller")]
     command += [f"--health-addr={HEALTH}", "--metrics-addr=0"]
     command += ["--feature-gates=CancelHealthCheckOnNewRevision=true"]  # as docs/gitops.md says

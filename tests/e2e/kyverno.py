@@ -7,7 +7,7 @@ import yaml
 
 from tests.cluster.kyverno import build
 from tests.e2e import manifests
-from tests.e2e.cluster import TIMEOUT, until
+from tests.e2e.cluster import until
 from tests.e2e.daemon import running
 from tests.e2e.http_endpoint import LOOPBACK
 from tests.e2e.ledger import LedgerImages
@@ -49,7 +49,7 @@ def kyverno(cluster, operator):
     folder, layout = build(), cluster.layout
     cluster.create_namespace(NAME, {})
     cluster.kubectl("create", "-f", str(folder / "crds"))
-    cluster.kubectl("wait", "crd", "--all", "--for=condition=Established", TIMEOUT)
+    cluster.await_crds()
     command = ["env", *(f"{each}={NAME}" for each in VARIABLES), str(folder / NAME), *OPTIONS]
     command.append(f"--kubeconfig={layout.kubeconfig('admin')}")
 

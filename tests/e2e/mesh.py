@@ -10,7 +10,7 @@ import yaml
 
 from tests.cluster import istio
 from tests.cluster.layout import NODE_ADDRESS
-from tests.e2e.cluster import TIMEOUT, Cluster, Object
+from tests.e2e.cluster import Cluster, Object
 from tests.e2e.daemon import PREFERRED, running
 
 XDS, ISTIOD_HTTP, ENVOY_ADMIN = "127.0.0.1:15010", "127.0.0.1:15080", "127.0.0.1:15000"
@@ -68,8 +68,8 @@ def install_crds(cluster: Cluster) -> None:
     texts = (file.read_text() for file in (built.crds, built.gateway_crds))
     crds = (crd for text in texts for crd in yaml.load_all(text, yaml.CSafeLoader) if crd)
     wanted = [crd for crd in crds if crd["spec"]["names"]["kind"] in KINDS]
-    made = cluster.kubectl("create", "-o=name", "-f", "-", stdin="".join(map(json.dumps, wanted)))
-    cluster.kubectl("wait", "--for=condition=Established", *made.split(), TIMEOUT)
+    cluster.kubectl("create", "-f", "-", stdin="".join(map(json.dumps, wanted)))
+    cluster.await_crds()
 
 
 @contextmanager

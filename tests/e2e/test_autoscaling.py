@@ -168,7 +168,7 @@ def test_deleting_the_hotupgrade_restores_it(
     namespace: Namespace, artifacts: Artifacts, cluster: Cluster
 ) -> None:
     cluster.apply(SCALED_OBJECTS)
-    cluster.kubectl("wait", "--for=condition=Established", "crd/scaledobjects.keda.sh")
+    cluster.await_crds()
     scaled = {
         "apiVersion": "keda.sh/v1alpha1",
         "kind": "ScaledObject",
