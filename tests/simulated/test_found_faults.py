@@ -364,6 +364,11 @@ FOUND = (
         "Deployment 1 migration Image quota: broken failed +0.6 edit +0 release / 8804"
         " two-leaders 12 two-leaders 10",
     ),
+    found(
+        "restart-just-after-the-commit-rejects-a-good-version",
+        "Deployment 1 stateless Path: good stopping +0 kill-app / 5352 slow-agents 19"
+        " miss-webhook 20 lose-answer 3",
+    ),
 )
 
 

@@ -207,6 +207,11 @@ class PodObservation(msgspec.Struct, frozen=True):
         return self.agent.launcher if self.agent else None
 
     @property
+    def has_restarted_since_upgrade(self) -> bool:
+        """A launcher remembers its last upgrade until its container ends."""
+        return self.launcher is not None and self.launcher.upgrade is None
+
+    @property
     def in_probation(self) -> bool:
         """In a probation, the old process drains before the commit, so users reach the new one."""
         progress = self.progress

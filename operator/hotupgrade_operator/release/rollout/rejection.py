@@ -49,9 +49,11 @@ def find_rejection(
         if failure := _failure_in_pod(wanted, memory, pod, standing, now):
             return Rejection(revision, pod.name, *failure)
     if unready := turned_unready(standings, revision):
-        # Where no pod goes back, there is no hurry.
+        # Where no pod goes back, there is no hurry. One restart of the container after the commit
+        # is no verdict either, because the node or a person may have caused it.
+        is_first_restart = unready.restarts <= 1 and unready.has_restarted_since_upgrade
         is_recent = seconds_since(unready.unready_since, now) < failed_start.PATIENCE_SECONDS
-        if not (wanted.delivery.keeps_data and is_recent):
+        if not (is_recent and (wanted.delivery.keeps_data or is_first_restart)):
             reason = FailureReason.PROBE_FAILED.value
             return Rejection(revision, unready.name, reason, TURNED_UNREADY)
     analysis = result_of_upgrade(memory, wanted)

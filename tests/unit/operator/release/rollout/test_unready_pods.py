@@ -57,6 +57,17 @@ def test_restart_that_the_agent_has_not_noticed_yet_causes_no_rollback(state):
     assert set_ready(w, False).rejection is None
 
 
+@pytest.mark.parametrize(
+    ("restarts", "seconds", "is_rejected"), [(1, 0, False), (1, 30, True), (2, 0, True)]
+)
+def test_first_restart_after_the_commit_gets_some_time(restarts, seconds, is_rejected):
+    w = flipped(5, PodState.COMMITTED)
+    set_launchers_upgrade(w, None)
+    w.put(msgspec.structs.replace(w.find("web-0"), restarts=restarts))
+    w.wait(seconds)
+    assert (set_ready(w, False).rejection is not None) == is_rejected
+
+
 def test_dark_process_is_not_blamed():
     w = held()
     set_launchers_upgrade(w, UpgradeStatus(id="1", state=UpgradeState.FLIPPED))
