@@ -26,7 +26,7 @@ class Result:
 def problems(program: Program, release: Release, plain: Result, hot: Result) -> list[str]:
     is_good = release is Release.GOOD
     gets_fresh_pod = release is Release.CRASHING and bool(program.data)  # Kubernetes takes over
-    # Both copies are then down until the revert, so their counts measure only how long that took.
+    # Both copies are then down until the revert, so their counts depend on how long that takes.
     both_are_down = not (is_good or plain.serves or hot.serves)
     found = {
         "the release is not what its name says": (plain.exit_status == 0) != is_good,
