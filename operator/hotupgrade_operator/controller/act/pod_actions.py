@@ -150,9 +150,10 @@ class PodActions:
         stops. It may have become ready just before its withdrawal, and the kubelet or the watch may
         not have reported that yet."""
         pod = self._pods.find_same((wanted.seen.namespace, action.pod.name), action.pod.uid)
-        if pod and action.pod.has_only_withdrawn and action.permit.includes(Permit.STOP):
+        seems_withdrawn = action.pod.has_only_withdrawn and not action.pod.ready
+        if pod and seems_withdrawn and action.permit.includes(Permit.STOP):
             latest = await self._cluster.read_pod(pod)
-            if latest and latest.ready and not action.pod.ready:
+            if latest and latest.ready:
                 self._pods.update(latest)
                 return None
         answer = await self._agents.permit(address, await self._prepare_permit(wanted, action))

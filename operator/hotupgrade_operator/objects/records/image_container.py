@@ -18,7 +18,8 @@ PREFIX = "hotupgrade-image-"  # of their names
 # These may be added again under another name, because only the operator knows their names and each
 # works alone. But the agent awaits an init container's copy by name, and comparisons are pairs.
 REPEATABLE = re.compile(rf"{PREFIX}(check|fits|settings|[0-9a-f]{{16}})-")
-COMPARING = (f"{PREFIX}compare-", f"{PREFIX}list-")  # these bring no program into the pod
+COMPARER, LISTER = f"{PREFIX}compare-", f"{PREFIX}list-"  # begin the names of a comparison's pair
+COMPARING = (COMPARER, LISTER)  # these bring no program into the pod
 TRIES = ("", "-b", "-c")  # end their names, which may have 63 characters
 WRONG_USAGE = 2  # the exit code of a launcher that does not know `take`
 KILLED, TERMINATED = 137, 143  # the exit codes for SIGKILL and SIGTERM

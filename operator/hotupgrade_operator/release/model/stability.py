@@ -66,7 +66,7 @@ def turned_unready(standings: Standings, revision: str) -> AssessedPod | None:
         )
         # A restarted container's launcher has no upgrade. Its agent is about to report that, and
         # the version then gets one more try.
-        runs = has_users and pod.launcher is not None and pod.launcher.upgrade is not None
+        runs = has_users and not pod.has_restarted_since_upgrade
         counts = runs or (progress.state is PodState.COMMITTED and also_committed)
         # Both times are from the node's clock. RFC 3339 texts in UTC sort by time.
         since = progress.weighted_at or progress.flipped_at or progress.started_at

@@ -16,7 +16,11 @@ from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import IMAGE_REVISION, HotUpgradeSpec, OciSource
 from hotupgrade_api.resource_status import ResolvedImage
 from hotupgrade_api.revision import program_of, revision_of
-from hotupgrade_operator.objects.records.image_container import PREFIX, ImageContainer
+from hotupgrade_operator.objects.records.image_container import (
+    COMPARER,
+    LISTER,
+    ImageContainer,
+)
 from hotupgrade_operator.release.delivery.pod_checks import abandoned_container
 from hotupgrade_operator.release.model.causes import NO_CAUSE, CauseId, Why
 from hotupgrade_operator.release.model.image_source import (
@@ -145,8 +149,8 @@ def _results(
     results, able = [], _able(seen.pods) if pods else []
     for first_image in sorted({pod.first_image_key for pod in pods}):
         listing = _digest(first_image)
-        name = f"{PREFIX}compare-{_digest(seen.uid, occasion, ref, asked, first_image)}"
-        comparison = Comparison(name, ref, first_image, f"{PREFIX}list-{listing}", listing, asked)
+        name = f"{COMPARER}{_digest(seen.uid, occasion, ref, asked, first_image)}"
+        comparison = Comparison(name, ref, first_image, f"{LISTER}{listing}", listing, asked)
         # The container may be in a pod that does not need the result itself.
         chosen = next((pod for pod in able if pod.image_container(name)), None)
         results.append(_result(seen, comparison, chosen) if chosen else _Result(comparison))
