@@ -24,6 +24,7 @@ from tools.chart import ROOT
 
 NAMESPACES = ("unshare", "--net", "--pid", "--fork", "--kill-child=TERM", "--mount-proc")
 USER = f"system:serviceaccount:{SYSTEM}:{OPERATOR}"
+SERVED = "/apis/hotupgrade.io/v1alpha1/hotupgrades"  # not found until the CRD is established
 NOT_APPLIED = ("Deployment", "MutatingWebhookConfiguration")  # the benchmark takes their place
 
 
@@ -50,6 +51,8 @@ async def kubernetes_api(folder: Path) -> AsyncIterator[KubernetesApi]:
     try:
         _start(layout, components)
         _apply(layout)
+        admin = Api(layout.kubeconfig("admin"))
+        components.wait("HotUpgrades served", lambda: bool(admin.get(SERVED)), "kube-apiserver")
         context = ssl.create_default_context(cafile=str(layout.pki / "ca.crt"))
         context.load_cert_chain(layout.pki / "admin.crt", layout.pki / "admin.key")
         async with aiohttp.ClientSession(
@@ -87,7 +90,6 @@ def _apply(layout: Layout) -> None:
         },
     ]
     kubectl = [str(layout.bin / "kubectl"), f"--kubeconfig={layout.kubeconfig('admin')}"]
-    wait = ["wait", "--for=condition=Established", "crd/hotupgrades.hotupgrade.io"]
     with Path(os.devnull).open("w") as nowhere:
         subprocess.run(
             [*kubectl, "apply", "--filename=-"],
@@ -96,4 +98,3 @@ def _apply(layout: Layout) -> None:
             stdout=nowhere,
             check=True,
         )
-        subprocess.run([*kubectl, *wait], stdout=nowhere, check=True)
