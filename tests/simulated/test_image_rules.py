@@ -37,6 +37,14 @@ def test_pod_is_replaced_and_no_rule_is_broken(text, version):
     assert [each.version for each in played.answers] == [version]
 
 
+def test_cause_names_the_write_that_was_refused():
+    log = simulate(
+        Story.parse("Deployment 1 database Image: good / 1 refuse-revisions 1")
+    ).played.log
+    assert "may not upgrade running pods: cannot store the version for new pods: 403" in log
+    assert "add a container" not in log
+
+
 def test_history_must_not_say_hot_after_a_rolling_update():
     played = simulate(Story.parse(REFUSED), player_class=ForgesHistory).played
     assert set(played.faults) == {Rule.TRUE_HISTORY}

@@ -40,15 +40,15 @@ class EphemeralContainers:
         try:
             return await patch_containers(self._pods, pod, body, "ephemeralcontainers")
         except ApiError as error:
-            self.note(pod.metadata.uid, error)
+            self.note(pod.metadata.uid, "add a container", error)
             raise
 
-    def note(self, pod_uid: str, error: ApiError) -> None:
-        """error: of a request that an upgrade by such containers needs."""
+    def note(self, pod_uid: str, what: str, error: ApiError) -> None:
+        """Notes that a request has failed which an upgrade by such containers needs."""
         seconds = min(max(error.retry_after_seconds, RETRY_SECONDS), ERROR_SECONDS)
         if error.refused:
             seconds = REFUSED_SECONDS if error.by_policy else ERROR_SECONDS
-        self._errors.put(pod_uid, error, seconds)
+        self._errors.put(pod_uid, ApiError(f"cannot {what}: {error}", error.status), seconds)
 
     def error(self, pod_uid: str) -> ApiError | None:
         """Why the last container of this pod was not added, until it is time to try again."""

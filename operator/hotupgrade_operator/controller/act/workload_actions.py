@@ -144,8 +144,7 @@ class WorkloadActions:
                 pod = next((each for each in wanted.pods if each.name in action.pods), None)
                 if error.by_policy and pod and not pod.image_container_forbidden:
                     # As an obstacle first, so that the next status names the policy.
-                    why = ApiError(f"cannot {_described(action)}: {error}", error.status)
-                    self._cluster.ephemeral_containers.note(pod.uid, why)
+                    self._cluster.ephemeral_containers.note(pod.uid, _described(action), error)
                     raise
                 await held.release(seen.namespace, ref.name, generation=seen.workload.generation)
             raise

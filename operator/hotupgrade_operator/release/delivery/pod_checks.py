@@ -13,7 +13,7 @@ from hotupgrade_operator.release.model.image_source import image_source
 from hotupgrade_operator.release.model.observation import PodObservation
 from hotupgrade_operator.release.model.wanted import AssessedPod
 
-MAY_NOT_ADD = "the operator may not add a container to running pods"
+MAY_NOT_UPGRADE = "the operator may not upgrade running pods"
 CREATED_BEFORE = "it was created before scope Image was set; a new pod gets one"
 MORE_MEMORY = "raise the limit, or set spec.handoff.resources to Resize or Ignore"
 NO_HOT_RESTART = "it cannot restart hot"
@@ -75,7 +75,7 @@ def incomplete_program(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
 
 
 def forbidden_container(pods: Iterable[PodObservation]) -> str:
-    """Returns why the cluster allows no ephemeral containers."""
+    """Returns why the cluster refuses ephemeral containers, or another write that they need."""
     return next((pod.image_container_error for pod in pods if pod.image_container_forbidden), "")
 
 
@@ -109,9 +109,8 @@ def no_init_run(pod: PodObservation, names: Collection[str]) -> str:
     return ""
 
 
-def no_image_change(spec: HotUpgradeSpec, pod: PodObservation) -> str:
-    source = image_source(spec.artifact)
-    why = _why_no_image_change(pod, source.ref if source else "")
+def no_image_change(_: HotUpgradeSpec, pod: PodObservation) -> str:
+    why = _why_no_image_change(pod)
     return f"{pod.name}: {why}" if why else ""
 
 
@@ -145,20 +144,18 @@ def no_restart(
     if pod.image_container_forbidden:
         advice = "; install the chart with images.enabled: true"
         error = pod.image_container_error
-        return f"the operator may not add a container that reads the values: {error}" + (
-            advice if NO_PERMISSION in error else ""
-        )
+        return f"{MAY_NOT_UPGRADE}: {error}{advice if NO_PERMISSION in error else ''}"
     own = [each for each in pod.image_containers if each.name.startswith(reader_name(revision))]
     if not own and len(pod.image_containers) >= MOST_CONTAINERS:
         return f"it has {MOST_CONTAINERS} ephemeral containers, which Kubernetes never removes"
     return own[-1].problem if own else ""
 
 
-def _why_no_image_change(pod: PodObservation, ref: str) -> str:
+def _why_no_image_change(pod: PodObservation) -> str:
     if pod.twin is None:
         return missing_twin(pod)
     if pod.image_container_forbidden:
-        return f"the operator may not add a container that tries {ref}: {pod.image_container_error}"
+        return f"{MAY_NOT_UPGRADE}: {pod.image_container_error}"
     if pod.image_change_refused:
         return f"the operator may not change an image: {pod.image_change_refused}"
     if pod.twin.became_unready:

@@ -18,7 +18,7 @@ from hotupgrade_api.resource import HotUpgradeSpec, OciSource
 from hotupgrade_api.resource_status import ResolvedImage
 from hotupgrade_operator.objects.records.hold import HOLD_FIELDS
 from hotupgrade_operator.objects.records.image_container import NO_PERMISSION, PREFIX
-from hotupgrade_operator.release.delivery.pod_checks import MAY_NOT_ADD, forbidden_container
+from hotupgrade_operator.release.delivery.pod_checks import MAY_NOT_UPGRADE, forbidden_container
 from hotupgrade_operator.release.delivery.table import forecast, may_roll, new_image_obstacle
 from hotupgrade_operator.release.model.causes import NO_CAUSE, CauseId, Why
 from hotupgrade_operator.release.model.image_process import ImageFacts, process_change
@@ -201,7 +201,7 @@ def _of_named(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Res
             why += "; install the chart with images.enabled: true"
         elif image_digest(ref):  # which the init container of a new pod needs
             return rolling.resolve(
-                seen, spec, source, Why(CauseId.NO_COPY, f"{MAY_NOT_ADD}: {why}")
+                seen, spec, source, Why(CauseId.NO_COPY, f"{MAY_NOT_UPGRADE}: {why}")
             )
         else:
             why += "; name the image by its digest, so that a rolling update can bring it"

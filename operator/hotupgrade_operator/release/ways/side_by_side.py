@@ -12,7 +12,7 @@ from hotupgrade_api.image_copy import copy_name
 from hotupgrade_api.resource import HotUpgradeSpec, OciSource
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.records.image_container import PREFIX, ImageContainer
-from hotupgrade_operator.release.delivery.pod_checks import MAY_NOT_ADD, forbidden_container
+from hotupgrade_operator.release.delivery.pod_checks import MAY_NOT_UPGRADE, forbidden_container
 from hotupgrade_operator.release.delivery.table import image_obstacle, may_roll
 from hotupgrade_operator.release.model import resolution
 from hotupgrade_operator.release.model.actions import (
@@ -41,7 +41,9 @@ def resolve(
 ) -> Resolution:
     found = compare(seen, spec, source)
     if found.comparisons and (why := forbidden_container(seen.pods)):
-        return rolling.resolve(seen, spec, source, Why(CauseId.NO_COPY, f"{MAY_NOT_ADD}: {why}"))
+        return rolling.resolve(
+            seen, spec, source, Why(CauseId.NO_COPY, f"{MAY_NOT_UPGRADE}: {why}")
+        )
     may_still_roll = release.holds_rollout and may_roll(spec)
     if not isinstance(found, Resolved) or found.image.refused or not may_still_roll:
         return found
