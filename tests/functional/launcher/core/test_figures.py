@@ -1,12 +1,16 @@
 """Connections, memory and drain time of each process generation in the status."""
 
 import socket
+import sys
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from tests.functional.launcher.launcher_commands import Commands
 from tests.functional.launcher_process import (
+    DEADLINE_SECONDS,
     LauncherProcess,
     free_port,
     go_server,
@@ -77,3 +81,18 @@ def test_status_has_the_connections_and_the_drain_time_of_an_old_process(tmp_pat
         old = generations()[0]
         assert old["drainMs"] > 0
         assert "connections" not in old
+
+
+def test_first_status_reports_a_call_of_the_kubernetes_api_by_name(tmp_path: Path) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as api:
+        port = api.getsockname()[1]
+        api.settimeout(DEADLINE_SECONDS)
+        app = f"import socket; socket.create_connection(('127.0.0.1', {port})).recv(1)"
+        env = {"KUBERNETES_SERVICE_HOST": "localhost", "KUBERNETES_SERVICE_PORT": str(port)}
+        with (
+            LauncherProcess(tmp_path, [sys.executable, "-c", app], env=env) as launcher,
+            api.accept()[0],
+            closing(Commands(launcher.socket)) as commands,
+        ):
+            (found,) = commands.say("status")["generations"]
+    assert (found["connectsTo"], found.get("callsKubernetes")) == ([port], True)

@@ -29,6 +29,7 @@ import (
 	"hotupgrade.io/launcher/internal/kernel/sigsource"
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/protocol"
+	"hotupgrade.io/launcher/internal/sockets/connections"
 )
 
 // reservedThreads bounds the threads that block at one time: a start, a measurement, the holder of mu, the log's writer, the
@@ -89,6 +90,7 @@ func (l *Launcher) run() (exitCode int, err error) {
 	if err != nil {
 		return 1, err
 	}
+	connections.LookUpAPI()
 	l.pair.Begin()
 	for {
 		select {

@@ -41,6 +41,10 @@ var kubernetesAPI = sync.OnceValue(func() *apiServer {
 	return newAPIServer(os.Getenv, func(name string) ([]netip.Addr, error) { return hostname.System().Lookup(name) }, lookupPause)
 })
 
+// LookUpAPI begins to look up the name of the Kubernetes API, and does not wait. If that began only with the app's first connection,
+// the status that reports the connection could deny that it goes to the API.
+func LookUpAPI() { kubernetesAPI() }
+
 func newAPIServer(getenv func(string) string, lookup func(string) ([]netip.Addr, error), pause time.Duration) *apiServer {
 	a := &apiServer{lookup: lookup, pause: pause}
 	add := func(host, name string, port uint16) {

@@ -78,7 +78,6 @@ func (p *Peers) Connects(now time.Time, read func() netip.AddrPort) {
 // An app may register with a service by one short request, and its connect is not trapped. The kernel does not say whose a closed
 // connection was. So a destination does not count if it was used before, or if another program is connected to it.
 func (p *Peers) CountClosed() (end func()) {
-	kubernetesAPI() // so its addresses are known before the app calls it
 	others := map[netip.AddrPort]bool{}
 	add := func(c sockdiag.Connection) { others[c.Remote] = true }
 	_ = sockdiag.EachConnection(add)
