@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.simulation.play import simulate
 from tests.simulation.search import assert_passes
 from tests.stories.story import Story
 
@@ -369,9 +370,23 @@ FOUND = (
         "Deployment 1 stateless Path: good stopping +0 kill-app / 5352 slow-agents 19"
         " miss-webhook 20 lose-answer 3",
     ),
+    found(
+        "policy-refuses-to-replace-one-restored-pod",
+        "DaemonSet 2 stateless Path: broken starting +0.3 undo +0 restore / 6934"
+        " refuse-revisions 1",
+    ),
 )
 
 
 @pytest.mark.parametrize("text", FOUND)
 def test_fault_stays_mended(text):
     assert_passes(Story.parse(text))
+
+
+def test_pipeline_waits_for_a_crashing_pod_that_is_about_to_be_replaced():
+    """The judge allows a pipeline to fail before the story ends well."""
+    story = Story.parse("DaemonSet 2 stateless Path: broken starting +0.3 undo +0 restore / 6934")
+    played = simulate(story).played
+    assert not played.faults
+    assert "PodsNotReplaced" in played.log
+    assert "exit status 1" not in played.log

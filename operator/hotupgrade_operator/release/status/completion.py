@@ -23,9 +23,10 @@ from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.status.pod_problems import other_image, problem_of
 from hotupgrade_operator.release.status.upgrade_records import running
+from hotupgrade_operator.release.ways import wrong_image
+from hotupgrade_operator.release.ways.missed_injection import why_wrong_image_stays
 from hotupgrade_operator.release.ways.rolling import STUCK
 from hotupgrade_operator.release.ways.started_version import misses_pods
-from hotupgrade_operator.release.ways.wrong_image import WATCH_SECONDS
 
 
 def is_complete(wanted: Wanted, after: HotUpgradeStatus, plan: Plan, now: datetime) -> bool:
@@ -172,7 +173,7 @@ def _old_pod_starts(wanted: Wanted, plan: Plan, now: datetime) -> bool:
         return False
     is_unseen = wanted.seen.workload.created_pods > sum(not p.terminating for p in wanted.pods)
     since = plan.memory.progressed_at
-    if is_unseen and since and seconds_since(since, now) < WATCH_SECONDS:
+    if is_unseen and since and seconds_since(since, now) < wrong_image.WATCH_SECONDS:
         return True
     starting = (pod for pod in wanted.pods if pod.is_live and starts_soon(pod, now))
     return any(pod.boot_revision != program_of(plan.target.revision) for pod in starting)
@@ -192,8 +193,11 @@ def _left_behind(wanted: Wanted) -> int:
 
 
 def _may_still_arrive(wanted: Wanted, plan: Plan) -> bool:
-    """Returns whether pods are being replaced, or the agent of a new one has not answered yet."""
+    """Returns whether pods are being replaced or are about to be, or the agent of a new one has not
+    answered yet."""
     if replaces_pods(wanted) or (plan.fallback and plan.replacement not in STUCK):
+        return True
+    if wrong_image.pods(wanted) and not why_wrong_image_stays(wanted):
         return True
     unreachable = (pod for pod, where in plan.standings if where is Standing.UNREACHABLE)
     return any(not pod.needs_replacement for pod in unreachable)

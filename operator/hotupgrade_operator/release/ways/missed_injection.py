@@ -83,7 +83,7 @@ def find_replacement(wanted: Wanted, memory: Memory, now: datetime) -> Fallback 
     later = Fallback(Replacement.BACKING_OFF, cause, message, what=what, cause_id=cause_id)
     if _is_too_early(wanted, memory, pod, now):
         return later
-    if can_roll_all(wanted, pods):
+    if can_roll_all(wanted, pods, was_refused=_was_refused(wanted, last, now)):
         token = TOKEN + hashlib.sha256(pod.uid.encode()).hexdigest()[:16]
         token = last.token if last.token.startswith(TOKEN) else token
         return Fallback(Replacement.DUE, cause, message, token, cause_id=cause_id)
@@ -132,10 +132,12 @@ def why_kept(wanted: Wanted) -> str:
 
 def why_wrong_image_stays(wanted: Wanted) -> str:
     """Returns why the pods of ways/wrong_image.py are not replaced now; empty if they are."""
-    if why := wrong_image.why_kept(wanted) or _why_given_up(wanted, wanted.memory.rollout, None):
+    last = wanted.memory.rollout
+    if why := wrong_image.why_kept(wanted) or _why_given_up(wanted, last, None):
         return why
     pods = [pod for pod, _ in wrong_image.pods(wanted)]
-    return "" if can_roll_all(wanted, pods) else _why_none_is_next(wanted, pods)
+    rolls = can_roll_all(wanted, pods, was_refused=_was_refused(wanted, last, None))
+    return "" if rolls else _why_none_is_next(wanted, pods)
 
 
 def _why_none_is_next(wanted: Wanted, pods: Sequence[AssessedPod]) -> str:
@@ -219,11 +221,18 @@ def _why_given_up(wanted: Wanted, last: Rollout, now: datetime | None) -> str:
     is_new = _is_of_single_pods(last) and any(pod.created > _newest_before(last) for pod in pods)
     if is_new or _has_rolled(wanted.seen.workload, last):
         return "pods were replaced once, and that did not help"
-    is_left = _is_of_single_pods(last) and any(last.token.endswith(f"/{pod.uid}") for pod in pods)
-    is_over = now is None or seconds_since(last.time, now) >= rolling.RETRY_SECONDS
-    if is_left and is_over and last.count >= rolling.MOST_TRIES:
-        return "the API server did not accept the replacement: see the operator's log"
+    if _was_refused(wanted, last, now):
+        wrong = [pod for pod, _ in wrong_image.pods(wanted)]
+        if not (wrong and can_roll_all(wanted, wrong, was_refused=True)):
+            return "the API server did not accept the replacement: see the operator's log"
     return ""
+
+
+def _was_refused(wanted: Wanted, last: Rollout, now: datetime | None) -> bool:
+    """Returns whether a single pod is left after all tries to replace it."""
+    is_left = any(last.token.endswith(f"/{pod.uid}") for pod, _ in missed(wanted))
+    is_over = now is None or seconds_since(last.time, now) >= rolling.RETRY_SECONDS
+    return _is_of_single_pods(last) and is_left and is_over and last.count >= rolling.MOST_TRIES
 
 
 def _is_too_early(wanted: Wanted, memory: Memory, pod: AssessedPod, now: datetime) -> bool:

@@ -23,12 +23,18 @@ def rules_of(wanted: Wanted) -> RolloutRules:
     return RolloutRules.of(kind, wanted.seen.workload.spec, replicas)
 
 
-def can_roll_all(wanted: Wanted, pods: Sequence[AssessedPod]) -> bool:
+def can_roll_all(wanted: Wanted, pods: Sequence[AssessedPod], *, was_refused: bool) -> bool:
     """Returns whether a Deployment's rolling update replaces only these pods, within the budgets.
-    For a wrong image it may replace others too: the operator may not detach every such pod."""
-    rules = rules_of(wanted)
+
+    For a wrong image it may replace others too: the operator may not detach every such pod. That
+    holds for any workload if the replacement of a single pod `was_refused`.
+    """
+    rules, is_deployment = rules_of(wanted), wanted.spec.workload_ref.kind == "Deployment"
     is_all = len(pods) == sum(not pod.is_ending for pod in wanted.pods)
-    if wanted.spec.workload_ref.kind != "Deployment" or not (is_all or wrong_image.pods(wanted)):
+    may_roll = (
+        (is_deployment or was_refused) if wrong_image.pods(wanted) else is_deployment and is_all
+    )
+    if not may_roll:
         return False
     if rules.recreates and rules.replicas > 1 and _deletable(wanted, pods):
         return False  # one pod at a time is no outage
