@@ -29,11 +29,11 @@ class Twins:
         count, why = self._refusals.get(pod_uid) or (0, "")
         return why if count >= MOST_REFUSALS else ""
 
-    def note(self, pod_uid: str, error: ApiError) -> None:
-        """error: of a request that the change of an image needs."""
+    def note(self, pod_uid: str, what: str, error: ApiError) -> None:
+        """Notes that a request has failed which the change of an image needs."""
         if error.refused:
             count, _ = self._refusals.get(pod_uid) or (0, "")
-            self._refusals.put(pod_uid, (count + 1, str(error)))
+            self._refusals.put(pod_uid, (count + 1, f"cannot {what}: {error}"))
 
     async def change_image(self, pod: Pod, change: ImageChange, init: Sequence[str] = ()) -> Pod:
         """Repeating it has no effect. With the UID, a later pod of this name refuses it. init:
@@ -48,7 +48,7 @@ class Twins:
         try:
             changed = await object_client.patch_containers(self._pods, pod, body)
         except ApiError as error:
-            self.note(meta.uid, error)
+            self.note(meta.uid, "change an image", error)
             raise
         self._refusals.forget(meta.uid)
         return changed

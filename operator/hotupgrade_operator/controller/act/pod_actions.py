@@ -185,7 +185,7 @@ class PodActions:
         except ApiError as error:
             if error.by_policy:
                 way = cluster.twins if action.pod.twin else cluster.ephemeral_containers
-                way.note(action.pod.uid, ApiError(f"cannot annotate it: {error}", error.status))
+                way.note(action.pod.uid, "annotate it", error)
             raise
 
     async def _publish_revision(self, wanted: Wanted, action: actions.PublishRevision) -> None:

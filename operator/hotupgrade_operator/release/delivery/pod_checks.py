@@ -157,7 +157,7 @@ def _why_no_image_change(pod: PodObservation) -> str:
     if pod.image_container_forbidden:
         return f"{MAY_NOT_UPGRADE}: {pod.image_container_error}"
     if pod.image_change_refused:
-        return f"the operator may not change an image: {pod.image_change_refused}"
+        return f"{MAY_NOT_UPGRADE}: {pod.image_change_refused}"
     if pod.twin.became_unready:
         name = pod.twin.of(pod.twin.changes.role).name
         return (

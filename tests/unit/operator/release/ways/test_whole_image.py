@@ -274,7 +274,7 @@ def test_a_cluster_that_refuses_the_change_of_an_image_gets_a_rolling_update():
     w.put(msgspec.structs.replace(w.seen.pods[0], image_change_refused="403 denied by a policy"))
     w.set_image("app:2")
     w.until(lambda: w.rolls)
-    assert "may not change an image: 403 denied by a policy" in w.seen.status.image.refused
+    assert "may not upgrade running pods: 403 denied by a policy" in w.seen.status.image.refused
     assert w.images(Role.TWIN) == {"app:1"}
 
 
