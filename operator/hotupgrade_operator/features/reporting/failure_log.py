@@ -133,9 +133,16 @@ def _failed_pod(wanted: Wanted, rejection: Rejection, now: datetime) -> FailureL
 
 
 def _usual(texts: Sequence[str]) -> set[str]:
-    """Returns the shapes that the old process repeats. Only lines after the launcher's last one
-    count, because those before it may be of an earlier try, with the same error."""
-    begin = max((at + 1 for at, text in enumerate(texts) if OF_LAUNCHER in text), default=0)
+    """Returns the shapes that the old process repeats since its start. After an earlier try, which
+    may have had the same error, only the lines after the launcher's last one count."""
+
+    def after_last(event: str) -> int:
+        found = (at + 1 for at, text in enumerate(texts) if OF_LAUNCHER in text and event in text)
+        return max(found, default=0)
+
+    begin = after_last(STARTED)
+    if after_last(ROLLED_BACK) > begin:
+        begin = after_last(OF_LAUNCHER)
     return {shape for shape, count in Counter(map(_shape, texts[begin:])).items() if count > 1}
 
 

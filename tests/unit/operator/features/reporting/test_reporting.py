@@ -100,6 +100,12 @@ def test_the_error_of_an_earlier_try_is_not_left_out():
     assert excerpt(earlier * 3, ["no key"]).lines == ["no key"]
 
 
+def test_lines_of_the_old_process_are_left_out_right_after_a_good_release():
+    started, exited = (f'{{"component":"launcher","event":"{e}"}}' for e in ("started", "exited"))
+    before = ["no key", "no key", started, "GET /1 200", "GET /2 200", exited]
+    assert excerpt(before, ["no key", "GET /3 200"]).lines == ["no key"]
+
+
 def test_lines_are_bounded_and_harmless():
     found = excerpt([], [*["x" * 16000] * 99, "\x1b[2J http://me:pw@db/a?key=1"])
     assert sum(map(len, found.lines)) <= failure_log.MAX_CHARACTERS
