@@ -375,6 +375,10 @@ FOUND = (
         "DaemonSet 2 stateless Path: broken starting +0.3 undo +0 restore / 6934"
         " refuse-revisions 1",
     ),
+    found(
+        "late-watch-shows-an-old-pod-beside-one-without-a-launcher",
+        "StatefulSet 3 database Path quota: good before +4 kill-operator / 1187 stale-watches 2",
+    ),
 )
 
 

@@ -123,8 +123,8 @@ class Reconciler:
         plan = with_held_autoscalers(wanted, views.autoscalers, plan)
         status = self._reporter.amend(wanted, plan, render(wanted, plan, now), now)
         # A stall fails the pipeline, and a late watch may show a pod that has been replaced.
-        blamed = pods_of_new_stall(wanted, plan)
-        if blamed and blamed - await self._cluster.list_remaining_pods(resource.key):
+        watched = pods_of_new_stall(wanted, plan)
+        if watched and watched - await self._cluster.list_remaining_pods(resource.key):
             self._idle.reset(resource.key)
             return CHANGING_SECONDS
         # 3. Write the status.

@@ -25,6 +25,7 @@ from hotupgrade_operator.release.status.pod_problems import other_image, problem
 from hotupgrade_operator.release.status.upgrade_records import running
 from hotupgrade_operator.release.ways import wrong_image
 from hotupgrade_operator.release.ways.missed_injection import why_wrong_image_stays
+from hotupgrade_operator.release.ways.next_replacement import UNAVAILABLE
 from hotupgrade_operator.release.ways.rolling import STUCK
 from hotupgrade_operator.release.ways.started_version import misses_pods
 
@@ -142,11 +143,12 @@ def stall(wanted: Wanted, plan: Plan) -> ConditionContent | None:
 
 
 def pods_of_new_stall(wanted: Wanted, plan: Plan) -> frozenset[str]:
-    """Returns the UIDs of the unfinished pods, if there is a stall that the status lacks so far."""
+    """Returns the UIDs of the pods that a stall rests on, if the status lacks it so far. Finished
+    pods count too: one with a wrong image delays the replacement of the others."""
     found = stall(wanted, plan)
     if found is None or found.reason == last_ready_reason(wanted):
         return frozenset()
-    return frozenset(pod.uid for pod, where in plan.standings if where not in FINISHED)
+    return frozenset(pod.uid for pod in wanted.pods if not pod.terminating)
 
 
 def is_scaled_to_zero(wanted: Wanted) -> bool:
@@ -197,10 +199,17 @@ def _may_still_arrive(wanted: Wanted, plan: Plan) -> bool:
     answered yet."""
     if replaces_pods(wanted) or (plan.fallback and plan.replacement not in STUCK):
         return True
-    if wrong_image.pods(wanted) and not why_wrong_image_stays(wanted):
+    if wrong_image.pods(wanted) and _wrong_image_is_replaced(wanted):
         return True
     unreachable = (pod for pod, where in plan.standings if where is Standing.UNREACHABLE)
     return any(not pod.needs_replacement for pod in unreachable)
+
+
+def _wrong_image_is_replaced(wanted: Wanted) -> bool:
+    """A pod that starts delays the replacement only until it is ready."""
+    why = why_wrong_image_stays(wanted)
+    starts = any(pod.is_live and not (pod.ready or pod.keeps_crashing) for pod in wanted.pods)
+    return not why or (why == UNAVAILABLE and starts)
 
 
 def _all_have_another_image(plan: Plan) -> bool:

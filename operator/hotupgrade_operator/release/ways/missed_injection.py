@@ -230,9 +230,10 @@ def _why_given_up(wanted: Wanted, last: Rollout, now: datetime | None) -> str:
 
 def _was_refused(wanted: Wanted, last: Rollout, now: datetime | None) -> bool:
     """Returns whether a single pod is left after all tries to replace it."""
-    is_left = any(last.token.endswith(f"/{pod.uid}") for pod, _ in missed(wanted))
+    if not _is_of_single_pods(last) or last.count < rolling.MOST_TRIES:
+        return False
     is_over = now is None or seconds_since(last.time, now) >= rolling.RETRY_SECONDS
-    return _is_of_single_pods(last) and is_left and is_over and last.count >= rolling.MOST_TRIES
+    return is_over and any(last.token.endswith(f"/{pod.uid}") for pod, _ in missed(wanted))
 
 
 def _is_too_early(wanted: Wanted, memory: Memory, pod: AssessedPod, now: datetime) -> bool:

@@ -31,10 +31,10 @@ def can_roll_all(wanted: Wanted, pods: Sequence[AssessedPod], *, was_refused: bo
     """
     rules, is_deployment = rules_of(wanted), wanted.spec.workload_ref.kind == "Deployment"
     is_all = len(pods) == sum(not pod.is_ending for pod in wanted.pods)
-    may_roll = (
+    is_allowed = (
         (is_deployment or was_refused) if wrong_image.pods(wanted) else is_deployment and is_all
     )
-    if not may_roll:
+    if not is_allowed:
         return False
     if rules.recreates and rules.replicas > 1 and _deletable(wanted, pods):
         return False  # one pod at a time is no outage

@@ -170,3 +170,15 @@ def test_such_a_pod_stays_while_its_workload_replaces_none():
     w.change_workload(unrollable="its rollouts are paused")
     assert with_old_env(w).message("Ready").endswith("rollouts are paused, so it stays: delete it")
     assert (w.rolls, w.singles) == ([], [])
+
+
+def test_no_stall_while_its_replacement_waits_for_a_pod_that_starts():
+    ref = replace(WORKLOAD, kind="StatefulSet")
+    w = image_world(FOLLOWS, workload_ref=ref, missed_injection=MissedInjection.REPLACE)
+    w.put(replace(w.find("web-0"), ready=False, created=format_time(w.now)))
+    w.put(replace(w.find("web-2"), injected=False, agent=None))
+    restored(w)
+    assert w.condition("Stalled")[0] == "False"
+    w.wait(w.seen.spec.progress_deadline_seconds + 1)
+    w.settle(rounds=3)
+    assert w.condition("Stalled")[0] == "True", "the pod has never become ready"
