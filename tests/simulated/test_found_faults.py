@@ -379,6 +379,10 @@ FOUND = (
         "late-watch-shows-an-old-pod-beside-one-without-a-launcher",
         "StatefulSet 3 database Path quota: good before +4 kill-operator / 1187 stale-watches 2",
     ),
+    found(
+        "scale-down-removes-the-only-pod-with-a-halted-version",
+        "StatefulSet 2 database Path named: fails-once starting +2 kill-app +4 scale-down / 1",
+    ),
 )
 
 

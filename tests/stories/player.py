@@ -10,6 +10,7 @@ from hotupgrade_api.pod_layout import AGENT_CONTAINER
 from hotupgrade_api.resource import ANNOTATION_REQUEST, IMAGE_REVISION, LABEL_HELD
 from hotupgrade_operator.objects.records.injection_record import record_of
 from hotupgrade_operator.release.rollout.rejection import TURNED_UNREADY
+from hotupgrade_operator.release.status.failure import NONE_LEFT
 from tests.cluster.api import ApiUnreachable
 from tests.e2e.cluster import WAIT_SECONDS, Object
 from tests.e2e.ledger import MIGRATION, NAME, container_change, hot_upgrade, workload
@@ -394,6 +395,10 @@ class Player:
         if first.exit_status and NO_HELP in ready_message(self.site):
             self._replace_pods_without_agent()
             deadline = now() + self._patience()
+        if first.exit_status and Event.SCALE_DOWN in events and self._has_lost_halted_pod(deadline):
+            self._note("a person asks to retry, as the status says")
+            self._retry(f"retry/scale-down-{len(self._checks)}")
+            deadline = now() + self._patience()
         answers = self._wait(self._final_answers, deadline - now())
         if answers and first.exit_status == 0:  # saves a start of the command
             last = replace(first, answers=answers)
@@ -405,6 +410,15 @@ class Player:
         """Up to Kubernetes 1.34, a kubelet that starts reports every pod as unready. Nothing tells
         that from a failed probe, so a version without data is rolled back in its window."""
         return not self._shape.has_data and TURNED_UNREADY in ready_message(self.site)
+
+    def _has_lost_halted_pod(self, deadline: float) -> bool:
+        """A halt cannot end by itself if a scale-down removes the only pod with its version."""
+
+        def is_lost() -> bool:
+            return self._enabled and NONE_LEFT in ready_message(self.site)
+
+        self._wait(lambda: is_lost() or self._final_answers(), deadline - self._stage.now())
+        return is_lost()
 
     def _final_answers(self) -> Answers | None:
         answers = self.site.answers()

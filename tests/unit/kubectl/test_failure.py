@@ -1,5 +1,7 @@
 """A failure in three lines, and the conditions that begin with the same sentence."""
 
+import dataclasses
+
 import msgspec
 import pytest
 
@@ -66,6 +68,22 @@ def test_halt_counts_the_pods_that_are_down_and_those_that_serve():
     happened, serving, _ = failure_lines(read(halted(3)))
     assert happened.startswith("1 of 3 pods of web is down: version 3 has failed")
     assert serving.startswith("Serving: 1 in 2 of 3 pods; pods that started 3 keep it, because")
+
+
+def test_halt_without_a_pod_of_its_version_names_retry():
+    w = halted(3)
+    left = tuple(each for each in w.seen.pods if each.ready)
+    w.seen = dataclasses.replace(w.seen, pods=left)
+    w.change_workload(replicas=3)
+    w.reconcile()
+    assert "retry" not in w.message("Halted"), "the successor will have the version"
+    w.change_workload(replicas=2)
+    run(w, 3)
+    assert failure_lines(read(w))[1:] == [
+        "Serving: 1 in 2 of 2 pods; no pod that started 3 is left",
+        f"Next: deploy a fix, or to try 3 again, run: kubectl hotupgrade retry {WEB}",
+    ]
+    assert "is left: deploy a fix, or run `kubectl hotupgrade retry web " in w.message("Halted")
 
 
 def test_refused_spec_has_the_message_of_its_condition():

@@ -15,6 +15,8 @@ from hotupgrade_operator.release.model.revisions import entry, version_name
 
 # With these reasons, the old process may have been the cause.
 NOT_STARTED = (FailureReason.PROCESS_EXITED, FailureReason.NOT_READY, FailureReason.OUT_OF_MEMORY)
+# Ready says this of a halt that cannot end by itself. No field has the workload's replicas.
+NONE_LEFT = "no pod that started it is left"
 
 
 @dataclass(frozen=True)
@@ -87,6 +89,9 @@ def describe(
     serving = f"{stable} in {count} of {status.pods} pods"
     if is_halted:
         name = version_name(rejected.revision, rejected.version, status)
+        if NONE_LEFT in ready.message:
+            retry = f"deploy a fix, or to try {name} again, run: {command('retry', key)}"
+            return Failure(happened, f"{serving}; no pod that started {name} is left", retry)
         if _is_down(status, is_halted):
             serving = f"nothing; {stable} is not started again"
         else:

@@ -200,7 +200,10 @@ def _rolled_back(
     text = f"{failure.outcome(rejected, after, plan.goal is Goal.HALT)}: {cause}"
     # If all pods were created with the failed image, the stable revision has that image's name.
     text += f"; {progress}" if after.updated_pods or plan.goal is not Goal.HALT else ""
-    if plan.goal is Goal.HALT:
+    if plan.goal is Goal.HALT and _all_replicas_are_stable(wanted, after):
+        retry = failure.command("retry", (wanted.seen.namespace, wanted.seen.name))
+        text += f"; {failure.NONE_LEFT}: deploy a fix, or run `{retry}`"
+    elif plan.goal is Goal.HALT:
         undo = failure.command("undo", (wanted.seen.namespace, wanted.seen.name))
         text += (
             "; it may have migrated the data, so the pods that started it keep it: fix the pod "
@@ -226,6 +229,12 @@ def _rolled_back(
         # A StatefulSet replaces no pod while one before it is not ready.
         text += f"; {plan.fallback.message}: if this pod blocks the rolling update, delete it"
     return text
+
+
+def _all_replicas_are_stable(wanted: Wanted, after: HotUpgradeStatus) -> bool:
+    """A halt ends when a pod with the failed version is healthy. After a scale-down there may be no
+    such pod. One that was only evicted does not count, because its successor has that version."""
+    return 0 < after.pods == after.updated_pods == after.ready_pods == wanted.seen.workload.replicas
 
 
 def _configuration_stays(wanted: Wanted, after: HotUpgradeStatus) -> str:
