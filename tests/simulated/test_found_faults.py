@@ -383,6 +383,12 @@ FOUND = (
         "scale-down-removes-the-only-pod-with-a-halted-version",
         "StatefulSet 2 database Path named: fails-once starting +2 kill-app +4 scale-down / 1",
     ),
+    found(
+        "restored-pod-with-an-undone-image-is-taken-for-the-good-version",
+        "StatefulSet 1 stateless Image quota repositories: broken starting +0.3 restore +0"
+        " kill-twin +0.3 undo / 7627 false-error 19 miss-webhook 18 false-error 2"
+        " refuse-revisions 1",
+    ),
 )
 
 

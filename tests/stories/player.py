@@ -285,7 +285,7 @@ class Player:
 
     def _lacks_fix(self, pod: Object) -> bool:
         """Whether its label hides that it has another version than its successor would get."""
-        if ready_message(self.site).startswith(f"{pod['metadata']['name']}: it was created with"):
+        if f"{pod['metadata']['name']}: it was created with" in ready_message(self.site):
             return True
         started = status_of(self.site).get("started", {}).get("revision", "")
         own = record_of(pod).revision

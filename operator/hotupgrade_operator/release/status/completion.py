@@ -21,7 +21,7 @@ from hotupgrade_operator.release.model.standing import FINISHED, Standing
 from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.plan import Plan
-from hotupgrade_operator.release.status.pod_problems import other_image, problem_of
+from hotupgrade_operator.release.status.pod_problems import first_of, other_image, problem_of
 from hotupgrade_operator.release.status.upgrade_records import running
 from hotupgrade_operator.release.ways import wrong_image
 from hotupgrade_operator.release.ways.missed_injection import why_wrong_image_stays
@@ -120,6 +120,8 @@ def stall(wanted: Wanted, plan: Plan) -> ConditionContent | None:
         return None
     if _may_still_arrive(wanted, plan):
         return None
+    if any(pod.keeps_crashing for pod, _ in wrong_image.pods(wanted)):
+        return with_wrong_image(wanted)  # it is not the template's version that crashes
     left = tuple(each for each in plan.standings if each[1] not in FINISHED)
     obstacles = pod_obstacles(wanted, left)
     if not left or any(
@@ -140,6 +142,18 @@ def stall(wanted: Wanted, plan: Plan) -> ConditionContent | None:
         return false(obstacle.cause.value, f"{obstacle.message}; {advice}")
     text = f"{pod.name} does not run the version: {obstacle.message}; delete the pod to replace it"
     return false(obstacle.cause.value, text)
+
+
+def with_wrong_image(wanted: Wanted) -> ConditionContent | None:
+    """Names the pods that differ from the template, and says who has to replace them."""
+    if not (wrong := wrong_image.pods(wanted)):
+        return None
+    why = why_wrong_image_stays(wanted)
+    kept = f"{why}, so it stays: delete it"
+    if not wrong_image.have_template_image(wanted):
+        kept += ", or set its image in the template"
+    advice = kept if why else "it is to be replaced"
+    return false(Reason.PODS_NOT_REPLACED, f"{first_of(len(wrong), *wrong[0])}; {advice}")
 
 
 def pods_of_new_stall(wanted: Wanted, plan: Plan) -> frozenset[str]:

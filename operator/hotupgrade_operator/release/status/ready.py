@@ -30,7 +30,7 @@ from hotupgrade_operator.release.status.pod_problems import first_of
 from hotupgrade_operator.release.status.preflight import most_serious
 from hotupgrade_operator.release.status.upgrade_facts import recorded_edit, with_edit
 from hotupgrade_operator.release.status.waits import with_cause
-from hotupgrade_operator.release.ways import missed_injection, wrong_image
+from hotupgrade_operator.release.ways import missed_injection
 from hotupgrade_operator.release.ways.rolling import BY_CONTROLLER, Replacement
 
 
@@ -49,7 +49,8 @@ def ready_condition(
         return false(missing.reason, f"{missing.message}; {found.message}")
     arrived = complete or (0 < plan.count(Standing.DONE) == plan.present and not plan.overdue)
     if arrived and plan.standings and not after.ready_pods and not completion.replaces_pods(wanted):
-        return false(Reason.NO_POD_READY, f"{progress}; no pod is ready")
+        none_ready = false(Reason.NO_POD_READY, f"{progress}; no pod is ready")
+        return completion.with_wrong_image(wanted) or none_ready
     if complete:
         waits = _waits_for_image(wanted, progress) or _waits_for_workload(wanted, after, progress)
         otherwise = Reason.SUPERSEDED if plan.standings else Reason.SCALED_TO_ZERO
@@ -61,7 +62,8 @@ def ready_condition(
         text = f"{progress}; {plan.fallback.text}"
         return false(Reason.ROLLING_OUT, text + ("" if takes_steps else _ungated(wanted)))
     if (stalled := completion.stall(wanted, plan)) is not None:
-        return false(stalled.reason, f"{stalled.message}{_kept(wanted)}; {progress}")
+        kept = "" if stalled.reason == Reason.PODS_NOT_REPLACED else _kept(wanted)  # it says why
+        return false(stalled.reason, f"{stalled.message}{kept}; {progress}")
     if failed := _creation_failed(wanted.seen, progress) or _not_stored(wanted, plan, progress):
         return failed
     if completion.replaces_pods(wanted):
@@ -131,13 +133,8 @@ def _waits_for_first_pod(wanted: Wanted) -> bool:
 
 
 def _waits_for_image(wanted: Wanted, progress: str) -> ConditionContent | None:
-    if wrong := wrong_image.pods(wanted):
-        why = missed_injection.why_wrong_image_stays(wanted)
-        kept = f"{why}, so it stays: delete it"
-        if not wrong_image.have_template_image(wanted):
-            kept += ", or set its image in the template"
-        advice = kept if why else "it is to be replaced"
-        return false(Reason.PODS_NOT_REPLACED, f"{first_of(len(wrong), *wrong[0])}; {advice}")
+    if wrong := completion.with_wrong_image(wanted):
+        return wrong
     if moved_tag(wanted.image_facts):
         text = "pods with the ENTRYPOINT and CMD of its former image must be replaced"
         return false(Reason.ROLLING_OUT, f"the tag of {wanted.app.image} has moved: {text}")

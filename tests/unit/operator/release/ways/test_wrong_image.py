@@ -182,3 +182,14 @@ def test_no_stall_while_its_replacement_waits_for_a_pod_that_starts():
     w.wait(w.seen.spec.progress_deadline_seconds + 1)
     w.settle(rounds=3)
     assert w.condition("Stalled")[0] == "True", "the pod has never become ready"
+
+
+@pytest.mark.parametrize("started", [False, True])
+def test_its_crashes_are_not_taken_for_those_of_the_templates_version(started):
+    w = image_world(FOLLOWS, workload_ref=replace(WORKLOAD, kind="StatefulSet"))
+    crashing = {"ready": False, "crash_looping": True, "restarts": 3, "started": started}
+    w.put(replace(pod("web-1", "app:2"), **crashing))
+    go_on(w)
+    assert w.condition("Stalled") == ("True", "PodsNotReplaced")
+    assert "web-1: it was created with app:2" in w.message("Ready")
+    assert "so it stays: delete it" in w.message("Ready")
