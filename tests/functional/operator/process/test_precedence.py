@@ -1,6 +1,7 @@
 """The reconciles' thread pauses for a busy webhook, but not forever."""
 
 import asyncio
+import sys
 import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -40,11 +41,11 @@ async def reconciling(precedence: Precedence) -> AsyncIterator[Reconciles]:
         await asyncio.gather(thread, return_exceptions=True)
 
 
-async def answer(requests: int, precedence: Precedence) -> None:
-    """Each takes a millisecond of CPU time, and lets other threads run."""
+async def answer(requests: int, precedence: Precedence, seconds: float = 0.001) -> None:
+    """Each takes so much CPU time, and lets other threads run."""
     for _ in range(requests):
         precedence.claim()
-        end = time.thread_time() + 0.001
+        end = time.thread_time() + seconds
         while time.thread_time() < end:
             pass
         await asyncio.sleep(0)
@@ -65,9 +66,11 @@ async def test_reconciles_pause_until_the_webhook_is_idle() -> None:
 async def test_webhook_that_is_never_idle_does_not_stop_the_reconciles() -> None:
     precedence = Precedence(max_pause_seconds=0.01)
     async with reconciling(precedence) as done:
-        wanted = done.count + 100
-        for _ in range(MAX_REQUESTS):
-            await answer(1, precedence)
+        wanted = done.count + 30
+        for _ in range(MAX_REQUESTS // 10):
+            # Only a request this long forces a handover of the interpreter's lock. After a shorter
+            # one, a busy machine wakes the other thread too late to get it.
+            await answer(1, precedence, 2 * sys.getswitchinterval())
             if done.count >= wanted:
                 break
         assert done.count >= wanted
