@@ -56,7 +56,8 @@ def test_a_team_is_told_and_can_look_back(
         ("upgrade.rolled_back", "told-3"),
     ]
     # The container runtime reads stdout and stderr in any order.
-    assert sorted(namespace.status("web").failure_log.lines) == ["no key", "reading the key"]
+    log = namespace.status("web").failure_log
+    assert sorted(log.lines) == ["no key", "reading the key"], log
     shown = plugin(namespace, "status", "web")
     print(shown, plugin(namespace, "history", "web"))
     assert "no key" in shown
