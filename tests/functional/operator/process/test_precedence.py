@@ -66,7 +66,7 @@ async def test_reconciles_pause_until_the_webhook_is_idle() -> None:
 async def test_webhook_that_is_never_idle_does_not_stop_the_reconciles() -> None:
     precedence = Precedence(max_pause_seconds=0.01)
     async with reconciling(precedence) as done:
-        wanted = done.count + 30
+        wanted = done.count + 100
         for _ in range(MAX_REQUESTS // 10):
             # Only a request this long forces a handover of the interpreter's lock. After a shorter
             # one, a busy machine wakes the other thread too late to get it.
