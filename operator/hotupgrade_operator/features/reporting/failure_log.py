@@ -78,8 +78,7 @@ def with_lines(
     since, until = map(datetime.fromisoformat, (log.since, log.until))
     # After a stop, the previous version starts again at once, and its lines are not the cause.
     ended = until - timedelta(seconds=LATE_SECONDS)
-    starts = (each.time for each in during if OF_LAUNCHER in each.text and STARTED in each.text)
-    until = min([until, *(time for time in starts if time > ended)])
+    until = min([until, *(time for time in _later_starts(during, since) if time > ended)])
     usual = _usual([line.text for line in before if line.time < since])
     texts = [
         text
@@ -130,6 +129,14 @@ def _failed_pod(wanted: Wanted, rejection: Rejection, now: datetime) -> FailureL
         if is_fresh and pod.created and not pod.ready:
             return FailureLog(pod=pod.name, since=pod.created, until=format_exact_time(now))
     return FailureLog()
+
+
+def _later_starts(lines: Sequence[Line], since: datetime) -> list[datetime]:
+    """Leaves out the start of the failed process itself. If that process exits at once, the
+    runtime can read its start after the failure, and all of its lines would be cut off."""
+    own = (each for each in lines if each.time >= since and OF_LAUNCHER in each.text)
+    events = [each for each in own if STARTED in each.text or ROLLED_BACK in each.text]
+    return [each.time for each in events[1:] if STARTED in each.text]
 
 
 def _usual(texts: Sequence[str]) -> set[str]:

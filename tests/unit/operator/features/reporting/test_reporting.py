@@ -137,8 +137,22 @@ def test_a_json_record_is_one_line_with_stable_keys():
     assert found == {"level": "warning", "component": "operator", "logger": "x", **named}
 
 
+def excerpt_of_events(timed):
+    events = {e: f'{{"component":"launcher","event":"{e}"}}' for e in ("started", "taken back")}
+    lines = [Line(START + timedelta(seconds=at), events.get(text, text)) for at, text in timed]
+    return with_lines(LOG, [], lines, 5).lines
+
+
 def test_lines_of_the_version_that_starts_after_the_failure_are_left_out():
-    started = '{"component":"launcher","event":"started"}'
-    timed = [(1, started), (9.4, "v2 fails"), (9.6, started), (9.7, "v1 opens")]
-    lines = [Line(START + timedelta(seconds=at), text) for at, text in timed]
-    assert with_lines(LOG, [], lines, 5).lines == ["v2 fails"]
+    timed = [(1, "started"), (9.4, "v2 fails"), (9.6, "started"), (9.7, "v1 opens")]
+    assert excerpt_of_events(timed) == ["v2 fails"]
+
+
+def test_lines_of_a_process_that_exits_before_its_start_is_read_are_kept():
+    """The failure was at 9.5. A busy runtime reads all lines of the process after that."""
+    timed = [(9.51, "started"), (9.52, "no key"), (9.53, "taken back"), (9.6, "started")]
+    assert excerpt_of_events([*timed, (9.7, "v1 opens")]) == ["no key"]
+
+
+def test_lines_of_the_previous_version_are_left_out_if_the_new_one_could_not_be_started():
+    assert excerpt_of_events([(9.5, "taken back"), (9.6, "started"), (9.7, "v1 opens")]) == []
