@@ -119,6 +119,14 @@ def test_story_that_plain_kubernetes_fails_too_is_not_a_fault():
     assert result.verdict is Verdict.AS_KUBERNETES
 
 
+def test_old_pod_that_a_daemon_set_deletes_after_a_restart_of_the_kubelet_is_not_a_fault():
+    """The pod is reported as unready, and plain Kubernetes deletes it too."""
+    text = (
+        "DaemonSet 2 stateless Path: broken starting +0.3 kill-kubelet +0.3 delete-hotupgrade / 1"
+    )
+    assert not simulate(Story.parse(text)).played.faults
+
+
 def test_failing_story_is_shrunk_to_its_cause():
     # A HotUpgrade must not name a version with scope Image, so the release is refused.
     failed = judged(Story.parse("Deployment 1 stateless Image quota named: good / 1 false-error 1"))
