@@ -121,10 +121,9 @@ def test_story_that_plain_kubernetes_fails_too_is_not_a_fault():
 
 def test_old_pod_that_a_daemon_set_deletes_after_a_restart_of_the_kubelet_is_not_a_fault():
     """The pod is reported as unready, and plain Kubernetes deletes it too."""
-    text = (
-        "DaemonSet 2 stateless Path: broken starting +0.3 kill-kubelet +0.3 delete-hotupgrade / 1"
-    )
-    assert not simulate(Story.parse(text)).played.faults
+    events = "+0.3 kill-kubelet +0 kill-kubelet +0.3 delete-hotupgrade"
+    story = Story.parse(f"DaemonSet 2 stateless Path webhook: broken starting {events} / 189")
+    assert not simulate(story).played.faults
 
 
 def test_failing_story_is_shrunk_to_its_cause():
