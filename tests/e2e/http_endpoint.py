@@ -41,8 +41,8 @@ class Endpoint:
                 self.send_response(200)
                 self.send_header("Content-Type", "application/json")
                 self.send_header("Content-Length", str(len(body)))
-                self.end_headers()
-                with suppress(ConnectionError):  # the client did not wait
+                with suppress(ConnectionError, ssl.SSLEOFError):  # the client did not wait
+                    self.end_headers()
                     self.wfile.write(body)
 
             def do_POST(self) -> None:
