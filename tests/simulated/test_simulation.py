@@ -126,6 +126,16 @@ def test_old_pod_that_a_daemon_set_deletes_after_a_restart_of_the_kubelet_is_not
     assert not simulate(story).played.faults
 
 
+def test_pod_that_a_restarted_kubelet_reports_as_unready_in_the_last_check_is_waited_for():
+    """The version was rolled back before, so the pods seemed to have their final state."""
+    releases = "good stopping +0.6 edit; fails-once done +0 kill-kubelet"
+    mishaps = "7276 kill-after-write 57 lose-answer 16 miss-webhook 43"
+    text = f"Deployment 2 stateless Image repositories: {releases} / {mishaps}"
+    played = simulate(Story.parse(text)).played
+    assert "exit status 1 with [None, v2 with edit 1]" in played.log
+    assert not played.faults
+
+
 def test_failing_story_is_shrunk_to_its_cause():
     # A HotUpgrade must not name a version with scope Image, so the release is refused.
     failed = judged(Story.parse("Deployment 1 stateless Image quota named: good / 1 false-error 1"))

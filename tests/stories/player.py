@@ -383,7 +383,7 @@ class Player:
     def _await_end(self, events: frozenset[Event]) -> None:
         now, deadline = self._stage.now, self._stage.now() + self._patience()
         first = self._check(self._patience())
-        if any(at > now() - KUBELET_START_SECONDS for at in self._stage.kubelet_kills):
+        if self._is_kubelet_starting():
             events |= {Event.KILL_KUBELET}
         first = replace(first, events=events)
         if first.exit_status == 0 or now() < deadline:  # a timeout claims nothing
@@ -403,8 +403,20 @@ class Player:
         if answers and first.exit_status == 0:  # saves a start of the command
             last = replace(first, answers=answers)
         else:
-            last = self._check(LAST_CHECK_SECONDS)
+            last = self._last_check()
         self._checks.append(replace(last, is_final=True))
+
+    def _last_check(self) -> Check:
+        """A restarted kubelet may report a pod as unready just after it had its final state."""
+        check = self._check(LAST_CHECK_SECONDS)
+        while None in check.answers and self._is_kubelet_starting():
+            self._wait(self._final_answers, KUBELET_START_SECONDS)
+            check = self._check(LAST_CHECK_SECONDS)
+        return check
+
+    def _is_kubelet_starting(self) -> bool:
+        now = self._stage.now()
+        return any(at > now - KUBELET_START_SECONDS for at in self._stage.kubelet_kills)
 
     def _was_rejected_as_unready(self) -> bool:
         """Up to Kubernetes 1.34, a kubelet that starts reports every pod as unready. Nothing tells
