@@ -389,6 +389,11 @@ FOUND = (
         " kill-twin +0.3 undo / 7627 false-error 19 miss-webhook 18 false-error 2"
         " refuse-revisions 1",
     ),
+    found(
+        "silent-pod-in-its-gap-counts-as-available-after-a-scale-up",
+        "StatefulSet 1 migration Image quota: unconfigured failed +1 scale-up / 8336"
+        " kill-after-write 19 slow-agents 22",
+    ),
 )
 
 

@@ -25,7 +25,7 @@ from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import HistoryEntry
 from hotupgrade_api.revision import program_of
-from hotupgrade_operator.objects.kube.timestamps import seconds_since
+from hotupgrade_operator.objects.kube.timestamps import is_before, seconds_since
 from hotupgrade_operator.objects.records.hold import HoldState
 from hotupgrade_operator.objects.records.revision_labels import REVISION_HASH
 from hotupgrade_operator.release.delivery.table import is_gated, may_roll
@@ -82,6 +82,7 @@ def replacements(
     if is_stale:  # a successor may have that image already
         pods = [pod for pod in pods if pod.stop or pod.origin != wanted.app.image]
     if rolls:  # a StatefulSet replaces no pod while one is not ready
+        pods = pods or [pod for pod in wanted.pods if _may_be_down(wanted, pod)]
         started = wanted.seen.memory.started
         touched = (p for p in pods if p.is_down or p.is_stopping_first or started.includes(p.name))
         pods = [p for p in touched if wanted.delivery.rules.is_ordered and not _is_fresh(wanted, p)]
@@ -113,6 +114,15 @@ def halted_template(wanted: Wanted, memory: Memory) -> str:
     """Returns status.haltedTemplate. It stays until an edit can reach the pods."""
     is_edited = _is_edited(wanted, memory)
     return memory.halted_template if is_edited else wanted.seen.workload.template_digest
+
+
+def _may_be_down(wanted: Wanted, pod: AssessedPod) -> bool:
+    """A pod that was alone stays ready while its clients wait, so only its agent can tell that it
+    is down. After a scale-up, the StatefulSet would count on it, and delete the pod that serves."""
+    memory = wanted.seen.memory
+    is_first = len(wanted.pods) > 1 and memory.started.pods == [pod.name]
+    has_stayed_ready = not is_before(memory.upgrade_started_at, pod.ready_since)
+    return pod.is_live and pod.agent is None and is_first and has_stayed_ready
 
 
 def _is_edited(wanted: Wanted, memory: Memory) -> bool:

@@ -128,6 +128,21 @@ def test_edit_during_a_halt_replaces_the_broken_pod_and_rolls():
     assert w.condition("Ready") == ("True", "Upgraded")
 
 
+@pytest.mark.parametrize(
+    ("pods", "has_stayed_ready", "deleted"), [(2, True, 1), (2, False, 0), (1, True, 0)]
+)
+def test_edit_replaces_a_silent_pod_first_if_it_may_be_down_beside_another(
+    pods, has_stayed_ready, deleted
+):
+    w = starting(pods)
+    w.wait(1)
+    since = "" if has_stayed_ready else format_time(w.now)
+    w.put(replace(w.seen.pods[-1], agent=None, agent_error="no", ready=True, ready_since=since))
+    w.change_hold(is_edited=True)
+    w.reconcile()
+    assert (w.created_pods, w.releases) == (deleted, [False])
+
+
 @pytest.mark.parametrize("image", ["app:1", "app:3"])
 @pytest.mark.parametrize("pods", [1, 2])
 def test_undo_or_another_image_replaces_the_broken_pod(image, pods):
