@@ -187,6 +187,11 @@ class PodObservation(msgspec.Struct, frozen=True):
         return self.crash_looping or self.lacks_image or bool(self.start_problem and is_repeated)
 
     @property
+    def may_become_ready(self) -> bool:
+        """Returns whether it is not ready, and nothing shows that it will stay so."""
+        return not (self.ready or self.keeps_crashing)
+
+    @property
     def is_stopping_first(self) -> bool:
         """Returns whether its upgrade stops first, and the new process has no clients yet."""
         progress = self.progress

@@ -222,7 +222,7 @@ def _may_still_arrive(wanted: Wanted, plan: Plan) -> bool:
 def _wrong_image_is_replaced(wanted: Wanted) -> bool:
     """A pod that starts delays the replacement only until it is ready."""
     why = why_wrong_image_stays(wanted)
-    starts = any(pod.is_live and not (pod.ready or pod.keeps_crashing) for pod in wanted.pods)
+    starts = any(pod.is_live and pod.may_become_ready for pod in wanted.pods)
     return not why or (why == UNAVAILABLE and starts)
 
 

@@ -264,8 +264,7 @@ def _is_changing(wanted: Wanted, last: Rollout, now: datetime) -> bool:
     def is_recent(times: Sequence[str], seconds: float) -> bool:
         return any(time and seconds_since(time, now) < seconds for time in times)
 
-    starting = (pod for pod in pods if not (pod.ready or pod.keeps_crashing))
-    down = [max(pod.created, pod.unready_since) for pod in starting]
+    down = [max(pod.created, pod.unready_since) for pod in pods if pod.may_become_ready]
     if _is_of_single_pods(last) and sum(pod.is_live for pod in pods) < rules_of(wanted).replicas:
         down.append(last.time)
     settled = SETTLE_SECONDS + wanted.seen.workload.min_ready_seconds
