@@ -26,7 +26,7 @@ def backs_off(namespace):
     return any(each.get("waiting", {}).get("reason") == "CrashLoopBackOff" for each in states)
 
 
-@pytest.mark.parametrize("scope", reversed(Scope))
+@pytest.mark.parametrize("scope", list(reversed(Scope)))
 @pytest.mark.parametrize("kind", Kind)
 def test_rollback_succeeds_while_the_broken_version_crashes(
     kind, scope, namespace, images, tmp_path
