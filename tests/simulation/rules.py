@@ -7,7 +7,7 @@ from hotupgrade_api import clock
 from hotupgrade_operator.admission.injection.inject import is_injected
 from hotupgrade_operator.objects.records.injection_record import record_of
 from tests.e2e.ledger import NAME
-from tests.simulation.kubernetes.admission import CONTROLLER, KUBELET, OPERATOR, WORKLOADS
+from tests.simulation.kubernetes.admission import CONTROLLER, OPERATOR, WORKLOADS
 from tests.simulation.kubernetes.api_server import is_ready, is_terminating, rolling_limits
 from tests.stories.judge import Answer, Rule
 
@@ -21,7 +21,7 @@ class Rules:
     def __init__(self, world):
         self._world, self.found = world, {}
         self._losses = []  # when a serving pod was lost, or a further one was wanted
-        self._kills = {}  # when the story has last killed the kubelet, or a container, by pod UID
+        self._kills = {}  # by the pod's UID, when the story has last killed one of its containers
         self._first_labels = {}  # by UID, of pods that were created since the template has changed
         world.server.subscribers.append(self._changed)
 
@@ -35,9 +35,6 @@ class Rules:
 
     def note_kill(self, pod):
         self._kills[pod["metadata"]["uid"]] = clock.monotonic()
-
-    def note_kubelet_kill(self):
-        self._kills[KUBELET] = clock.monotonic()
 
     def note_stop(self, sandbox):
         """A pod that serves is stopped for a release."""
@@ -93,10 +90,10 @@ class Rules:
     def _is_unready_by_kill(self, pod):
         """Any container's end makes a pod unready, and so does the kubelet's restart. A controller
         deletes such a pod at once, also without hotupgrade."""
-        kills = (
-            self._kills[key] for key in (pod["metadata"]["uid"], KUBELET) if key in self._kills
-        )
-        return any(at > clock.monotonic() - UNKNOWN_SECONDS for at in kills) and not is_ready(pod)
+        world, at = self._world, self._kills.get(pod["metadata"]["uid"])
+        by_container = at is not None and at > clock.monotonic() - UNKNOWN_SECONDS
+        by_kubelet = any(each > world.now() - UNKNOWN_SECONDS for each in world.kubelet_kills)
+        return (by_container or by_kubelet) and not is_ready(pod)
 
     def _check_status(self, found):
         """Ready must be true for the generations that it names."""

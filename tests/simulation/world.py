@@ -108,7 +108,6 @@ class World:
         return Site(self, f"story-{self._sites}", shape)
 
     def kill_kubelet(self):
-        self.rules.note_kubelet_kill()
         self.call(self.kubelet.kill)
 
     def kill_operator(self):
