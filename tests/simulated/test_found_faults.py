@@ -394,6 +394,10 @@ FOUND = (
         "StatefulSet 1 migration Image quota: unconfigured failed +1 scale-up / 8336"
         " kill-after-write 19 slow-agents 22",
     ),
+    found(
+        "migration-of-an-image-that-no-operator-has-seen-blocks-the-fix",
+        "StatefulSet 4 migration Image restarts: broken set +0 kill-operator / 2275",
+    ),
 )
 
 

@@ -79,7 +79,7 @@ def hold(
         record = unchanged  # no restart brings a part of it
     event = _event(held, record, old, after, image)
     if event is HoldEvent.HOT_CHANGE:
-        record = msgspec.structs.replace(record, image=image, user=user)
+        record = record.with_next_image(image, user)
     state = holds.next_state(held.state, event)
     replaced = 0 if event is HoldEvent.HOT_CHANGE else held.replaced
     kept = Hold(

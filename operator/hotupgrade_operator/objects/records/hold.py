@@ -49,6 +49,7 @@ ANNOTATION_REPLACED = "hotupgrade.io/hold-replaced"
 ANNOTATION_STARTED = "hotupgrade.io/hold-started"
 ANNOTATION_GUARDED = "hotupgrade.io/hold-guarded"
 NOT_STARTED = StartedVersion()
+MOST_OVERTAKEN_IMAGES = 10  # a hold lasts as long as its releases fail, and annotations are limited
 
 
 class HoldState(StrEnum):
@@ -108,6 +109,8 @@ class HoldRecord(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True
     `init_containers` are those whose image has changed with the app's. `rolls` means that more has
     changed: the rollout is then held for the steps, or until new pods can get a launcher.
     `former_labels` has the earlier value of each changed version label, or None if it was missing.
+    `overtaken_images` were held before `image`, the newest last. A pod may have got one while no
+    operator ran, and the status then knows nothing of it.
     """
 
     container: str
@@ -120,6 +123,13 @@ class HoldRecord(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True
     init_containers: list[str] = []
     rolls: bool = False
     former_labels: dict[str, str | None] = {}
+    overtaken_images: list[str] = []
+
+    def with_next_image(self, image: str, user: str) -> "HoldRecord":
+        held = (*self.overtaken_images, self.image)
+        others = [each for each in held if each not in (self.good_image, image)]
+        overtaken = others[-MOST_OVERTAKEN_IMAGES:]
+        return msgspec.structs.replace(self, image=image, user=user, overtaken_images=overtaken)
 
     def is_edited(self, template: Object) -> bool:
         """Returns whether the template has changed in more than a hot upgrade can bring."""

@@ -26,7 +26,9 @@ def origin(seen: Observation, pod: PodObservation, own: str) -> str:
     if hold is None or got_one_hot:
         return own  # it may be from any earlier template
     releases = seen.memory.images_since_stable
-    names = [hold.good_image, hold.image, *(image for image, _ in releases)]
+    known = [hold.good_image, hold.image, *(image for image, _ in releases)]
+    unseen = [image for image in hold.overtaken_images if image not in known]
+    names = [*known, *unseen]
     if own in names:
         return own
     similar = [name for name in names if _may_become(name, own)]
@@ -35,8 +37,19 @@ def origin(seen: Observation, pod: PodObservation, own: str) -> str:
     # The hold gives a new pod the good image, unless a later one may have changed its data.
     has_later = seen.memory.started.includes(pod.name)
     likely = [*earlier, hold.good_image] if has_later else [hold.good_image, *earlier]
-    choice = [name for name in likely if name in similar] or similar
+    choice = [name for name in (*likely, *unseen) if name in similar] or similar
     return max(choice, key=lambda name: _likeness(name, own), default=own)
+
+
+def overtaken_images(seen: Observation) -> frozenset[str]:
+    """Returns the images that came after the good one and before the held one, and never became
+    stable. It includes those that no operator has seen."""
+    hold, memory = seen.workload.hold.record, seen.memory
+    if hold is None:
+        return frozenset()
+    of_hold = frozenset(hold.overtaken_images) - {memory.last_stable_image}
+    of_status = {image for image, _ in memory.images_since_stable}
+    return (of_hold | of_status) - {hold.good_image, hold.image}
 
 
 def other_images(seen: Observation, pods: Sequence[PodObservation], name: str) -> frozenset[str]:

@@ -33,7 +33,7 @@ from hotupgrade_operator.release.model.actions import ReplacePods
 from hotupgrade_operator.release.model.condition import DECIDED
 from hotupgrade_operator.release.model.history import without_rejection
 from hotupgrade_operator.release.model.memory import Memory
-from hotupgrade_operator.release.model.origin import is_other_release
+from hotupgrade_operator.release.model.origin import is_other_release, overtaken_images
 from hotupgrade_operator.release.model.revisions import entry
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
 
@@ -193,15 +193,16 @@ def _can_replace(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
     """Returns whether its successor would have the present template, which this pod lacks."""
     hold, is_undone = wanted.seen.workload.hold, wanted.release is Release.UNDO
     may_delete = hold.record is not None and not hold.is_edited and may_roll(wanted.spec)
-    return may_delete and (is_undone or _has_started(memory, pod)) and not _is_fresh(wanted, pod)
+    has_other_version = is_undone or _has_started(wanted, memory, pod)
+    return may_delete and has_other_version and not _is_fresh(wanted, pod)
 
 
-def _has_started(memory: Memory, pod: AssessedPod) -> bool:
+def _has_started(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
     """Returns whether it has had an unproven version. Only a StatefulSet's pods are recorded."""
     started = memory.started
     if started.pods or not started.revision:
         return pod.name in started.pods
-    tried = memory.unproven_images - {started.replaces}
+    tried = (memory.unproven_images | overtaken_images(wanted.seen)) - {started.replaces}
     if pod.is_down or pod.committed_revision == started.revision or pod.origin in tried:
         return True
     if _program_of_container(pod) not in (IMAGE_REVISION, program_of(memory.stable_revision)):

@@ -16,6 +16,7 @@ from hotupgrade_operator.release.model.actions import ReplacePods
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.delivery import Obstacle
 from hotupgrade_operator.release.model.memory import Memory
+from hotupgrade_operator.release.model.origin import overtaken_images
 from hotupgrade_operator.release.model.revisions import STABLE, Target
 from hotupgrade_operator.release.model.standing import NOT_COUNTED, Standing, Standings
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
@@ -41,12 +42,13 @@ def obstacles(wanted: Wanted, standings: Standings) -> list[Obstacle]:
 
 def unproven(wanted: Wanted) -> dict[str, str]:
     """Names the pods that a step or a missed webhook has brought, each with the revision of its
-    image. Such a pod has a launcher if only the call for its controller was missed. With data, the
-    operator itself gives new pods the version that has started."""
+    image; empty if no operator has pulled it. Such a pod has a launcher if only the call for its
+    controller was missed. With data, the operator itself gives new pods the started version."""
     record = wanted.seen.workload.hold.record
     if record is None or not wanted.delivery.can_replace_pods:
         return {}
-    tried = {e.image: e.revision for e in wanted.memory.history if e.image and e.result != STABLE}
+    tried = dict.fromkeys(sorted(overtaken_images(wanted.seen)), "")
+    tried |= {e.image: e.revision for e in wanted.memory.history if e.image and e.result != STABLE}
     tried.pop(record.good_image, None)
     return {
         pod.name: tried[image]

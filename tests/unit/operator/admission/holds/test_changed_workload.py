@@ -9,6 +9,7 @@ from hotupgrade_operator.admission.holds.changed_workload import AlsoHeld, hold
 from hotupgrade_operator.objects.records.hold import (
     ANNOTATION_STARTED,
     ANNOTATION_STATE,
+    HoldState,
     hold_record,
     read_hold,
 )
@@ -108,9 +109,26 @@ def test_the_state_is_kept_for_the_same_image_only():
     annotations = {**HELD["metadata"]["annotations"], ANNOTATION_STATE: "Failed: no"}
     failed = changed(HELD, annotations=annotations)
     assert stored(failed, deployment("web:2")) == failed
-    assert stored(failed, changed(failed, "spec", template=template("web:3"))) == deployment(
-        "web:3", held=True
-    )
+    after = read_hold(stored(failed, changed(failed, "spec", template=template("web:3"))))
+    assert (after.state, after.failure, after.record.image) == (HoldState.NEW, "", "web:3")
+
+
+@pytest.mark.parametrize(
+    ("tags", "overtaken"),
+    [
+        ([2], []),
+        ([2, 3, 4], [2, 3]),
+        ([2, 1], [2]),
+        ([2, 1, 3], [2]),
+        ([2, 3, 2], [3]),
+        (range(2, 15), range(4, 14)),
+    ],
+)
+def test_a_hold_remembers_the_last_ten_images_that_were_overtaken(tags, overtaken):
+    workload = deployment("web:1")
+    for tag in tags:
+        workload = stored(workload, changed(workload, "spec", template=template(f"web:{tag}")))
+    assert hold_record(workload).overtaken_images == [f"web:{tag}" for tag in overtaken]
 
 
 def test_the_started_version_outlasts_any_edit_until_the_hold_ends():
