@@ -398,6 +398,11 @@ FOUND = (
         "migration-of-an-image-that-no-operator-has-seen-blocks-the-fix",
         "StatefulSet 4 migration Image restarts: broken set +0 kill-operator / 2275",
     ),
+    found(
+        "undone-version-stays-in-a-pod-that-a-policy-keeps-from-being-marked",
+        "StatefulSet 2 stateless Image: good starting +0 undo +0.3 delete-hotupgrade / 1328"
+        " refuse-revisions 1",
+    ),
 )
 
 

@@ -138,18 +138,21 @@ class HeldRollout:
                 return
 
     @api_call()
-    async def outdate(self, namespace: str, name: str, pods: Collection[Pod]) -> None:
+    async def outdate(self, namespace: str, name: str, pods: Collection[Pod]) -> str:
         """Makes the controller replace these pods after the hold, also if the release is undone.
-        It would otherwise keep them, because they were created with that template."""
+        It would otherwise keep them, because they were created with that template. If a policy
+        refuses that, it returns a token for `release`, which then replaces all pods."""
         workload = await self.read(namespace, name) if pods and self._enabled else None
         if workload is None or not holds.is_labelled(workload):
-            return
+            return ""
         try:
             await self._writer.outdate(workload, pods)
         except ApiError as error:
             if not error.refused:  # else the hold must still end
                 raise
             log.warning("cannot mark the upgraded pods of %s/%s: %s", namespace, name, error)
+            return f"deleted.{workload['metadata'].get('generation', 0)}"
+        return ""
 
     @api_call()
     async def release_upgraded(

@@ -172,11 +172,7 @@ class Executor:
         self._give_up_labels(self._pods.uids_of(namespace, name))
         released = await self._features.autoscalers.release(namespace, name)
         for kind, workload in self._cluster.held_workloads.names_of(namespace, name):
-            rollout, pods = self._cluster.held_rollouts[kind], self._pods.pods_of(namespace, name)
-            await rollout.outdate(namespace, workload, [pod for pod in pods if pod.has_had_release])
-            if kind == "StatefulSet":
-                await self._orphans.delete_stopped(rollout, (namespace, name), workload)
-            await rollout.release(namespace, workload)
+            await self._orphans.end_hold((namespace, name), kind, workload)
         for pod in self._pods.pods_of(namespace, name):
             if is_detached(pod.metadata.labels):
                 await self._workload_actions.attach(pod.key, pod.metadata.uid, pod.metadata.labels)

@@ -47,7 +47,22 @@ class OrphanCleanup:
         """Call it for a HotUpgrade that exists, because its pods may hold a new process again."""
         self._clean.pop((namespace, name), None)
 
-    async def delete_stopped(
+    async def end_hold(self, hot_upgrade: tuple[str, str], kind: str, workload: str) -> None:
+        """Leaves the rest of a release to the workload's controller. Raises ApiError."""
+        rollout, namespace = self._cluster.held_rollouts[kind], hot_upgrade[0]
+        upgraded = [pod for pod in self._pods.pods_of(*hot_upgrade) if pod.has_had_release]
+        token = await rollout.outdate(namespace, workload, upgraded)
+        if kind == "StatefulSet":
+            await self._delete_stopped(rollout, hot_upgrade, workload)
+        try:
+            await rollout.release(namespace, workload, token)
+        except ApiError as error:
+            if not (token and error.refused):  # else the hold must still end
+                raise
+            log.warning("cannot roll %s %s/%s: %s", kind, namespace, workload, error)
+            await rollout.release(namespace, workload)
+
+    async def _delete_stopped(
         self, rollout: HeldRollout, hot_upgrade: tuple[str, str], stateful_set: str
     ) -> None:
         """Deletes the pods that have stopped for the new image; call it before the rollout's hold
