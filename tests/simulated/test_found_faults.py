@@ -403,6 +403,11 @@ FOUND = (
         "StatefulSet 2 stateless Image: good starting +0 undo +0.3 delete-hotupgrade / 1328"
         " refuse-revisions 1",
     ),
+    found(
+        "undo-that-rolled-without-the-operator-succeeds-before-its-last-pod-is-ready",
+        "DaemonSet 2 stateless Image steps: slow starting +0 kill-operator +0.6 undo"
+        " / 1163 kill-before-write 10",
+    ),
 )
 
 

@@ -8,6 +8,7 @@ from datetime import datetime
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
+from hotupgrade_operator.objects.records.hold import HoldState
 from hotupgrade_operator.release.delivery.table import is_gated, may_roll, pod_obstacles
 from hotupgrade_operator.release.model.condition import (
     ConditionContent,
@@ -55,12 +56,14 @@ def is_complete(wanted: Wanted, after: HotUpgradeStatus, plan: Plan, now: dateti
 def awaits_last_pod(wanted: Wanted, after: HotUpgradeStatus, complete: bool) -> bool:
     """As for `kubectl rollout status`, a rolling update ends when its last pod is ready. The
     workload does not show one whose old pods are gone, as with Recreate. If it were forgotten then,
-    a pipeline would succeed with the first of several pods."""
+    a pipeline would succeed with the first of several pods. A stale hold may be the only sign of
+    one, if the controller has replaced the pods while no operator ran."""
     before, was = wanted.seen.status, last_ready_reason(wanted)
     is_new = after.image.refused and (before.image != after.image or was != Reason.UPGRADED)
     has_begun = (complete and bool(is_new)) or was in (Reason.WORKLOAD_ROLLING, Reason.ROLLING_OUT)
     has_old_pods = replaces_pods(wanted) and not wanted.seen.workload.only_unobserved
-    goes_on = (before.awaits_last_pod or has_old_pods) and not wanted.release.holds_rollout
+    is_under_way = has_old_pods or wanted.seen.workload.hold.state is HoldState.STALE
+    goes_on = (before.awaits_last_pod or is_under_way) and not wanted.release.holds_rollout
     has_ended = complete and after.ready_pods >= (wanted.seen.workload.replicas or 0)
     if not wanted.follows_workload:  # only the operator's own rolling update is a part of it
         has_rolled = before.awaits_last_pod or (complete and was == Reason.ROLLING_OUT)
