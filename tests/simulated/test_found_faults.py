@@ -408,6 +408,11 @@ FOUND = (
         "DaemonSet 2 stateless Image steps: slow starting +0 kill-operator +0.6 undo"
         " / 1163 kill-before-write 10",
     ),
+    found(
+        "name-of-a-replica-set-is-in-use-after-a-restore",
+        "Deployment 1 migration Image webhook: unconfigured stopping +0.6 scale-to-zero +0 restore"
+        " +0 release / 4087 miss-webhook 5",
+    ),
 )
 
 

@@ -151,7 +151,7 @@ class HeldRollout:
             if not error.refused:  # else the hold must still end
                 raise
             log.warning("cannot mark the upgraded pods of %s/%s: %s", namespace, name, error)
-            return f"deleted.{workload['metadata'].get('generation', 0)}"
+            return f"deleted.{workload['metadata']['resourceVersion']}"
         return ""
 
     @api_call()

@@ -12,6 +12,7 @@ import copy
 import hashlib
 import json
 from collections.abc import Sequence
+from itertools import count
 
 from hotupgrade_operator.objects.kube.ownership import TEMPLATE_HASH
 from hotupgrade_operator.objects.kube.resource import Object
@@ -51,8 +52,8 @@ def changed_replica_sets(deployment: Object, replica_sets: Sequence[Object]) -> 
         return [with_template(active, template), *twins]
     # `kubectl rollout undo` goes back to the highest revision, which is one of the annotations, and
     # gives the Deployment all others.
-    kept = _with_annotations(_empty_replica_set(deployment, active, old), annotations)
-    return [kept, with_template(active, template)]
+    kept = _empty_replica_set(deployment, replica_sets, active, old)
+    return [_with_annotations(kept, annotations), with_template(active, template)]
 
 
 def stored_replica_sets(
@@ -81,7 +82,8 @@ def as_old(
     is_kept = any(has_template(each, old) for each in replica_sets if each is not active)
     if is_kept or old == _marked(old, True):
         return [changed]
-    return [_with_annotations(_empty_replica_set(deployment, active, old), notes), changed]
+    kept = _empty_replica_set(deployment, replica_sets, active, old)
+    return [_with_annotations(kept, notes), changed]
 
 
 def missing_replica_set(deployment: Object, replica_sets: Sequence[Object]) -> list[Object]:
@@ -89,7 +91,7 @@ def missing_replica_set(deployment: Object, replica_sets: Sequence[Object]) -> l
     active, template = active_replica_set(replica_sets), deployment["spec"]["template"]
     if active is None or any(has_template(each, template) for each in replica_sets):
         return []
-    return [_empty_replica_set(deployment, active, template)]
+    return [_empty_replica_set(deployment, replica_sets, active, template)]
 
 
 def is_seen(deployment: Object) -> bool:
@@ -170,10 +172,20 @@ def _selected(replica_set: Object) -> dict[str, str]:
     return replica_set["spec"]["selector"].get("matchLabels") or {}
 
 
-def _empty_replica_set(deployment: Object, active: Object, template: Object) -> Object:
-    meta = active["metadata"]
-    identity = json.dumps([_without_hash(template), deployment["metadata"]["generation"]])
-    value = hashlib.sha256(identity.encode()).hexdigest()[:10]
+def _unused_hash(deployment: Object, replica_sets: Sequence[Object], template: Object) -> str:
+    """A ReplicaSet keeps its name when it gets another template. The generation makes the next name
+    differ, but it begins again if the Deployment is restored or created again."""
+    used = {each["metadata"]["name"].rpartition("-")[2] for each in replica_sets}
+    numbers = count(deployment["metadata"]["generation"])
+    identities = (json.dumps([_without_hash(template), number]) for number in numbers)
+    values = (hashlib.sha256(each.encode()).hexdigest()[:10] for each in identities)
+    return next(value for value in values if value not in used)
+
+
+def _empty_replica_set(
+    deployment: Object, replica_sets: Sequence[Object], active: Object, template: Object
+) -> Object:
+    meta, value = active["metadata"], _unused_hash(deployment, replica_sets, template)
     selector = {
         **active["spec"]["selector"],
         "matchLabels": _selected(active) | {TEMPLATE_HASH: value},

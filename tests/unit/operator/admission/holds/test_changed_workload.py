@@ -268,6 +268,14 @@ def test_the_template_gets_one_replica_set_without_pods():
     assert missing_replica_set(HELD, [*sets, made]) == []
 
 
+def test_a_restored_deployment_gets_no_replica_set_with_a_name_that_is_in_use():
+    active = replica_set("a", "web:1", 3)
+    (first,) = missing_replica_set(HELD, [active])
+    rewritten = changed(first, "spec", template=template("web:0"))
+    (second,) = missing_replica_set(HELD, [active, rewritten])
+    assert second["metadata"]["name"] != first["metadata"]["name"]
+
+
 def test_undo_goes_back_to_the_version_that_ran_last() -> None:
     """It takes the highest revision below the present one."""
     sets = [replica_set("a", "web:3", 3, revision=3), replica_set("b", "web:1", 0, revision=1)]
