@@ -11,7 +11,10 @@ from datetime import datetime
 from hotupgrade_operator.admission.holds.recreated_workload import ExistingPod
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 
-LATE_SECONDS = 10.0  # after the grace period. A pod that stays has a finalizer, or a lost node
+# Both count from the end of the grace period. The kubelet begins to stop a container only after its
+# postStart hook, which may wait for the app. A pod that stays even longer has a lost node.
+LATE_SECONDS = 120.0
+FINALIZER_SECONDS = 10.0  # a finalizer keeps a pod whose containers have ended
 
 
 class PredecessorEnds(Exception):
@@ -23,6 +26,7 @@ def ending_pod(pods: Iterable[ExistingPod], now: datetime) -> str:
     for meta in (pod.metadata for pod in pods):
         is_replica = any(each.kind == "ReplicaSet" for each in meta.owner_references)
         end_of_grace = meta.deletion_timestamp
-        if is_replica and end_of_grace and seconds_since(end_of_grace, now) < LATE_SECONDS:
+        longest = FINALIZER_SECONDS if meta.finalizers else LATE_SECONDS
+        if is_replica and end_of_grace and seconds_since(end_of_grace, now) < longest:
             return meta.name
     return ""

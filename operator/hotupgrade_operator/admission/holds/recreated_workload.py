@@ -35,6 +35,7 @@ class _Metadata(LabelledMetadata, frozen=True):
     owner_references: tuple[Owner, ...] = ()
     creation_timestamp: str | None = None
     deletion_timestamp: str | None = None
+    finalizers: tuple[str, ...] = ()
 
 
 class ExistingPod(ObjectName, frozen=True):
