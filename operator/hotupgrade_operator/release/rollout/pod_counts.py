@@ -55,11 +55,18 @@ def has_weight(pod: AssessedPod, weight: int) -> bool:
 
 
 def pods_in_flight(memory: Memory, standings: Standings) -> list[str]:
-    """Returns the UIDs of the pods whose upgrade was started and has not ended yet."""
+    """Returns the UIDs of the pods whose upgrade was started and has not ended yet.
+
+    A pod stays among them while its sandbox starts again. Its label may still name the new version
+    although it boots the old one, so it would count as done until its agent answers.
+    """
+    restarts = {pod.uid for pod, _ in standings if pod.is_live and not pod.started}
     return sorted(
         pod.uid
         for pod, standing in standings
-        if standing in IN_FLIGHT or lost_in_flight(memory, pod, standing)
+        if standing in IN_FLIGHT
+        or lost_in_flight(memory, pod, standing)
+        or (pod.uid in restarts and pod.uid in memory.in_flight)
     )
 
 
