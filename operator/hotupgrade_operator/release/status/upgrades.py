@@ -132,6 +132,10 @@ class _Change:
             if rolls_after_hold(self._wanted) and last.image == self._wanted.app.image:
                 last = replace(last, method=Method.ROLLED.value)
                 last = _with_cause(last, Reason.WORKLOAD_ROLLING, facts.NOT_KEPT)
+            elif facts.deleted_pod(self._plan) and last.image == self._wanted.image_of_hold:
+                why = facts.replaced_pod(self._wanted, self._plan, last)  # before the hold's end
+                last = replace(last, method=Method.ROLLED.value)
+                last = _with_cause(last, Reason.POD_REPLACED, why)
         elif not last.result:
             last = self._with_replacement(last, is_over=False)
         return [*records[:-1], last]
