@@ -200,6 +200,10 @@ def _can_replace(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
 def _has_started(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
     """Returns whether it has had an unproven version. Only a StatefulSet's pods are recorded."""
     started = memory.started
+    # A hold may begin while the last pod of a rolling update fails. New pods then get its image.
+    never_stable = memory.unproven_images - {memory.last_stable_image}
+    if pod.origin == started.replaces and pod.origin in never_stable and not pod.started:
+        return True
     if started.pods or not started.revision:
         return pod.name in started.pods
     tried = (memory.unproven_images | overtaken_images(wanted.seen)) - {started.replaces}
