@@ -413,6 +413,30 @@ FOUND = (
         "Deployment 1 migration Image webhook: unconfigured stopping +0.6 scale-to-zero +0 restore"
         " +0 release / 4087 miss-webhook 5",
     ),
+    found(
+        "successor-starts-while-a-hook-keeps-the-deleted-pod-running",
+        "Deployment 1 migration Image webhook steps restarts: very-slow serving +4 reboot"
+        " +4 kill-app / 2408 kill-after-write 12",
+    ),
+    found(
+        "label-of-a-pod-that-has-lost-its-sandbox-counts-as-success",
+        "StatefulSet 1 stateless Path quota named digests: unconfigured set +0 kill-app +0.3 edit;"
+        " good serving +1 lose-sandbox / 367",
+    ),
+    found(
+        "history-says-hot-after-a-replacement-just-before-the-end-of-the-hold",
+        "Deployment 1 database Image steps: unconfigured stopping +0 kill-twin +0 kill-twin"
+        " +0 release; good starting +2 kill-twin +4 reboot / 4434",
+    ),
+    found(
+        "new-pod-keeps-the-broken-image-with-which-the-hold-began",
+        "StatefulSet 1 migration Image quota steps: good serving +0 reboot; broken starting"
+        " +1 scale-up +0 edit / 3769 false-error 2",
+    ),
+    found(
+        "late-scale-down-is-no-needless-replacement",
+        "StatefulSet 3 database Path named: good set +0 scale-down +0.3 scale-up / 7468",
+    ),
 )
 
 

@@ -13,6 +13,7 @@ from tests.stories.judge import Answer, Rule
 
 # For so long, nobody can know that a pod is lost or wanted: three readiness probes, and a watch.
 UNKNOWN_SECONDS = 20
+LATE_WATCH_SECONDS = 2  # of a controller
 
 
 class Rules:
@@ -21,6 +22,7 @@ class Rules:
     def __init__(self, world):
         self._world, self.found = world, {}
         self._losses = []  # when a serving pod was lost, or a further one was wanted
+        self._sizes = []  # until when a workload had each of its earlier numbers of pods
         self._kills = {}  # by the pod's UID, when the story has last killed one of its containers
         self._first_labels = {}  # by UID, of pods that were created since the template has changed
         world.server.subscribers.append(self._changed)
@@ -60,6 +62,8 @@ class Rules:
         elif change.plural in WORKLOADS:
             for _ in range(self._limits(after)[0] - (self._limits(before)[0] if before else 0)):
                 self.note_loss()
+            if before and self._limits(before)[0] < self._limits(after)[0]:
+                self._sizes.append((clock.monotonic(), self._limits(before)[0]))
             if before and before["spec"]["template"] != after["spec"]["template"]:
                 self._first_labels.clear()
         elif change.plural == "pods" and change.type == "ADDED":
@@ -77,7 +81,7 @@ class Rules:
             return
         ordinal = meta["labels"].get("apps.kubernetes.io/pod-index")
         workload = self._workload(sandbox.namespace)
-        is_extra = workload and ordinal and int(ordinal) >= self._limits(workload)[0]
+        is_extra = workload and ordinal and int(ordinal) >= self._smallest_size(workload)
         is_rollout = user == CONTROLLER and "controller-revision-hash" in meta["labels"]
         update = (workload or {}).get("status", {}).get("updateRevision", "")
         if is_rollout and not is_extra and self._first_labels.get(meta["uid"]) == update:
@@ -86,6 +90,11 @@ class Rules:
             self.note_stop(sandbox)
         else:
             self.note_loss()
+
+    def _smallest_size(self, workload):
+        """A controller may act on a scale-down just after a scale-up has undone it."""
+        recent = (size for at, size in self._sizes if at > clock.monotonic() - LATE_WATCH_SECONDS)
+        return min((self._limits(workload)[0], *recent))
 
     def _is_unready_by_kill(self, pod):
         """Any container's end makes a pod unready, and so does the kubelet's restart. A controller
