@@ -7,9 +7,9 @@ import pytest
 from hotupgrade_api.resource import LABEL_HELD, LABEL_NAME
 from hotupgrade_operator.admission.holds.changed_workload import AlsoHeld, hold
 from hotupgrade_operator.objects.records.hold import (
+    ANNOTATION_HOLD,
     ANNOTATION_STARTED,
     ANNOTATION_STATE,
-    HoldState,
     hold_record,
     read_hold,
 )
@@ -109,8 +109,11 @@ def test_the_state_is_kept_for_the_same_image_only():
     annotations = {**HELD["metadata"]["annotations"], ANNOTATION_STATE: "Failed: no"}
     failed = changed(HELD, annotations=annotations)
     assert stored(failed, deployment("web:2")) == failed
-    after = read_hold(stored(failed, changed(failed, "spec", template=template("web:3"))))
-    assert (after.state, after.failure, after.record.image) == (HoldState.NEW, "", "web:3")
+    held = deployment("web:3", held=True)
+    record = held["metadata"]["annotations"][ANNOTATION_HOLD]
+    record = record.removesuffix("}") + ',"overtakenImages":["web:2"]}'
+    expected = changed(held, annotations={ANNOTATION_HOLD: record})
+    assert stored(failed, changed(failed, "spec", template=template("web:3"))) == expected
 
 
 @pytest.mark.parametrize(
