@@ -18,7 +18,7 @@ from hotupgrade_operator.release.model.image_view import NO_IMAGES, ImageView
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.memory_headroom import Headroom, headroom_of
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
-from hotupgrade_operator.release.model.origin import other_images
+from hotupgrade_operator.release.model.origin import other_images, overtaken_images
 from hotupgrade_operator.release.model.resolution import Pulling, Resolution, Resolved
 from hotupgrade_operator.release.model.revisions import Target, entry, is_rejected
 
@@ -175,6 +175,10 @@ class Wanted:
     def other_images(self) -> frozenset[str]:
         """The first images of pods that were certainly not created with the template's image."""
         return other_images(self.seen, self.pods, self.app.image)
+
+    @cached_property
+    def overtaken_images(self) -> frozenset[str]:
+        return overtaken_images(self.seen)
 
     @cached_property
     def image_facts(self) -> ImageFacts:

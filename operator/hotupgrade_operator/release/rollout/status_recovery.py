@@ -17,7 +17,6 @@ from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.release.model import history
 from hotupgrade_operator.release.model.agent_activity import is_failed
 from hotupgrade_operator.release.model.memory import Memory
-from hotupgrade_operator.release.model.origin import overtaken_images
 from hotupgrade_operator.release.model.revisions import entry, last_accepted
 from hotupgrade_operator.release.model.stability import is_stable
 from hotupgrade_operator.release.model.standing import Standing, lacked_resources
@@ -49,11 +48,10 @@ def _with_pods_of_earlier_images(wanted: Wanted, memory: Memory) -> Memory:
     hold, started, target = wanted.seen.workload.hold.record, memory.started, wanted.target
     if not (hold and wanted.release is Release.NEW_IMAGE and wanted.delivery.keeps_data):
         return memory
-    earlier = overtaken_images(wanted.seen)
     images = {
         pod.name: pod.origin
         for pod in wanted.pods
-        if pod.origin in earlier and not started.includes(pod.name)
+        if pod.origin in wanted.overtaken_images and not started.includes(pod.name)
         if program_of(pod.committed_revision) in ("", IMAGE_REVISION)
     }
     if not images:

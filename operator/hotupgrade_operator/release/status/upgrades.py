@@ -110,7 +110,7 @@ class _Change:
             and not last.method
             and (why := facts.why_rolled(wanted, plan, after, last))
         ):
-            last = _with_cause(replace(last, method=Method.ROLLED.value), *why)
+            last = _with_cause(_rolled(last), *why)
         if new.revision == after.update_revision != IMAGE_REVISION and not after.going_back:
             done, known = after.current_step_index, last.steps_ended_at
             last = replace(last, steps_ended_at=[*known, *[self._time] * done][:done])
@@ -126,16 +126,13 @@ class _Change:
         record gets its method at the end, because its other pods still get the version hot."""
         last = records[-1]
         if last.result == Result.REJECTED and last.method == Method.HOT:
-            is_replaced = facts.deleted_pod(self._plan)
-            last = replace(last, method=Method.ROLLED.value) if is_replaced else last
+            last = _rolled(last) if facts.deleted_pod(self._plan) else last
         elif (last.result, last.method) == (Result.STABLE, Method.HOT):
             if rolls_after_hold(self._wanted) and last.image == self._wanted.app.image:
-                last = replace(last, method=Method.ROLLED.value)
-                last = _with_cause(last, Reason.WORKLOAD_ROLLING, facts.NOT_KEPT)
+                last = _with_cause(_rolled(last), Reason.WORKLOAD_ROLLING, facts.NOT_KEPT)
             elif facts.deleted_pod(self._plan) and last.image == self._wanted.image_of_hold:
                 why = facts.replaced_pod(self._wanted, self._plan, last)  # before the hold's end
-                last = replace(last, method=Method.ROLLED.value)
-                last = _with_cause(last, Reason.POD_REPLACED, why)
+                last = _with_cause(_rolled(last), Reason.POD_REPLACED, why)
         elif not last.result:
             last = self._with_replacement(last, is_over=False)
         return [*records[:-1], last]
@@ -241,6 +238,10 @@ def _is_same(record: UpgradeRecord, version: UpgradeRecord) -> bool:
 
 def _with_reason(record: UpgradeRecord, reason: str, message: str) -> UpgradeRecord:
     return replace(record, reason=str(reason), message=plain(message)[:MAX_MESSAGE_CHARACTERS])
+
+
+def _rolled(record: UpgradeRecord) -> UpgradeRecord:
+    return replace(record, method=Method.ROLLED.value)
 
 
 def _with_cause(record: UpgradeRecord, reason: str, why: Why) -> UpgradeRecord:

@@ -33,7 +33,7 @@ from hotupgrade_operator.release.model.actions import ReplacePods
 from hotupgrade_operator.release.model.condition import DECIDED
 from hotupgrade_operator.release.model.history import without_rejection
 from hotupgrade_operator.release.model.memory import Memory
-from hotupgrade_operator.release.model.origin import is_other_release, overtaken_images
+from hotupgrade_operator.release.model.origin import is_other_release
 from hotupgrade_operator.release.model.revisions import entry
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
 
@@ -206,7 +206,7 @@ def _has_started(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
         return True
     if started.pods or not started.revision:
         return pod.name in started.pods
-    tried = (memory.unproven_images | overtaken_images(wanted.seen)) - {started.replaces}
+    tried = (memory.unproven_images | wanted.overtaken_images) - {started.replaces}
     if pod.is_down or pod.committed_revision == started.revision or pod.origin in tried:
         return True
     if _program_of_container(pod) not in (IMAGE_REVISION, program_of(memory.stable_revision)):

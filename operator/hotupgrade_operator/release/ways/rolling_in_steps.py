@@ -16,7 +16,6 @@ from hotupgrade_operator.release.model.actions import ReplacePods
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.delivery import Obstacle
 from hotupgrade_operator.release.model.memory import Memory
-from hotupgrade_operator.release.model.origin import overtaken_images
 from hotupgrade_operator.release.model.revisions import STABLE, Target
 from hotupgrade_operator.release.model.standing import NOT_COUNTED, Standing, Standings
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
@@ -47,7 +46,7 @@ def unproven(wanted: Wanted) -> dict[str, str]:
     record = wanted.seen.workload.hold.record
     if record is None or not wanted.delivery.can_replace_pods:
         return {}
-    tried = dict.fromkeys(sorted(overtaken_images(wanted.seen)), "")
+    tried = dict.fromkeys(sorted(wanted.overtaken_images), "")
     tried |= {e.image: e.revision for e in wanted.memory.history if e.image and e.result != STABLE}
     tried.pop(record.good_image, None)
     return {
