@@ -3178,6 +3178,13 @@ webhooks:
   timeoutSeconds: 10
 
 ---
+# Source: hotupgrade/templates/admission-watches.yaml
+# These policies match no request, and stay after an uninstall or a rollback of the chart. When the last
+# policy that reads a built-in kind is deleted, the API server stops watching that kind until it restarts
+# (Kubernetes issue 130887). After a reinstall, the other policies would then miss every newer workload,
+# and a rejected image could reach the data. On a managed cluster, a user cannot restart the API server.
+
+---
 # Source: hotupgrade/templates/admission-analysis.yaml
 # The operator sends the Secret of an analysis to the address beside it. So who writes that address
 # must be allowed to get the Secret.
@@ -4778,6 +4785,114 @@ spec:
     message: the operator's Secret must not have owners or finalizers, or be immutable
 
 ---
+# Source: hotupgrade/templates/admission-watches.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: hotupgrade-watch-deployment.hotupgrade.hotupgrade-system
+  annotations: {helm.sh/resource-policy: keep}
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.3.0
+spec:
+  failurePolicy: Ignore
+  paramKind: {apiVersion: apps/v1, kind: Deployment}
+  matchConstraints:
+    resourceRules:
+    - apiGroups: [hotupgrade.io]
+      apiVersions: [v1alpha1]
+      operations: [CONNECT]
+      resources: [hotupgrades]
+  validations:
+  - expression: "true"
+
+---
+# Source: hotupgrade/templates/admission-watches.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: hotupgrade-watch-replicaset.hotupgrade.hotupgrade-system
+  annotations: {helm.sh/resource-policy: keep}
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.3.0
+spec:
+  failurePolicy: Ignore
+  paramKind: {apiVersion: apps/v1, kind: ReplicaSet}
+  matchConstraints:
+    resourceRules:
+    - apiGroups: [hotupgrade.io]
+      apiVersions: [v1alpha1]
+      operations: [CONNECT]
+      resources: [hotupgrades]
+  validations:
+  - expression: "true"
+
+---
+# Source: hotupgrade/templates/admission-watches.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: hotupgrade-watch-statefulset.hotupgrade.hotupgrade-system
+  annotations: {helm.sh/resource-policy: keep}
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.3.0
+spec:
+  failurePolicy: Ignore
+  paramKind: {apiVersion: apps/v1, kind: StatefulSet}
+  matchConstraints:
+    resourceRules:
+    - apiGroups: [hotupgrade.io]
+      apiVersions: [v1alpha1]
+      operations: [CONNECT]
+      resources: [hotupgrades]
+  validations:
+  - expression: "true"
+
+---
+# Source: hotupgrade/templates/admission-watches.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: hotupgrade-watch-daemonset.hotupgrade.hotupgrade-system
+  annotations: {helm.sh/resource-policy: keep}
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.3.0
+spec:
+  failurePolicy: Ignore
+  paramKind: {apiVersion: apps/v1, kind: DaemonSet}
+  matchConstraints:
+    resourceRules:
+    - apiGroups: [hotupgrade.io]
+      apiVersions: [v1alpha1]
+      operations: [CONNECT]
+      resources: [hotupgrades]
+  validations:
+  - expression: "true"
+
+---
 # Source: hotupgrade/templates/admission-webhook.yaml
 # Restricts the operator to one field of its webhook configuration, which RBAC cannot. Otherwise a stolen
 # token of the operator could make the API server send every object of the cluster to another server.
@@ -5229,6 +5344,82 @@ metadata:
 spec:
   policyName: hotupgrade-operator-secrets
   validationActions: [Deny, Audit]
+
+---
+# Source: hotupgrade/templates/admission-watches.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: hotupgrade-watch-deployment.hotupgrade.hotupgrade-system
+  annotations: {helm.sh/resource-policy: keep}
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.3.0
+spec:
+  policyName: hotupgrade-watch-deployment.hotupgrade.hotupgrade-system
+  validationActions: [Audit]
+
+---
+# Source: hotupgrade/templates/admission-watches.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: hotupgrade-watch-replicaset.hotupgrade.hotupgrade-system
+  annotations: {helm.sh/resource-policy: keep}
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.3.0
+spec:
+  policyName: hotupgrade-watch-replicaset.hotupgrade.hotupgrade-system
+  validationActions: [Audit]
+
+---
+# Source: hotupgrade/templates/admission-watches.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: hotupgrade-watch-statefulset.hotupgrade.hotupgrade-system
+  annotations: {helm.sh/resource-policy: keep}
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.3.0
+spec:
+  policyName: hotupgrade-watch-statefulset.hotupgrade.hotupgrade-system
+  validationActions: [Audit]
+
+---
+# Source: hotupgrade/templates/admission-watches.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: hotupgrade-watch-daemonset.hotupgrade.hotupgrade-system
+  annotations: {helm.sh/resource-policy: keep}
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.3.0
+spec:
+  policyName: hotupgrade-watch-daemonset.hotupgrade.hotupgrade-system
+  validationActions: [Audit]
 
 ---
 # Source: hotupgrade/templates/admission-webhook.yaml

@@ -7,7 +7,7 @@ from tests.e2e.artifacts import Artifacts
 from tests.e2e.cluster import Cluster
 from tests.e2e.load import Load
 from tests.e2e.manifests import GO, Options
-from tests.e2e.namespace import Namespace
+from tests.e2e.namespace import AS_OPERATOR, Namespace
 from tests.e2e.workload import Workload, response
 
 pytestmark = pytest.mark.long
@@ -34,6 +34,11 @@ def test_operator_can_be_uninstalled_when_unused_and_installed_again(
     assert (response(after), after.uid, after.restarts) == ("v4", before.uid, before.restarts)
     report = load.stop()
     assert report.failed == 0, report
+
+    # The policy must see a workload from after the reinstall.
+    (newer,) = Workload(namespace, "newer", GO, Options(replicas=1)).pods()
+    with pytest.raises(AssertionError, match="only while its rollout is held"):
+        namespace.kubectl("delete", "pod", newer.name, "--dry-run=server", *AS_OPERATOR)
 
 
 def test_limited_install_can_be_uninstalled_after_a_listed_namespace_was_deleted(

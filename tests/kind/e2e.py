@@ -20,7 +20,8 @@ from tests.kind.node import Node
 from tests.programs.catalogue import CLIENTS
 
 CONTAINERD = Path("/run/containerd/containerd.sock")
-KINDS = "namespaces,customresourcedefinitions"  # what the tests leave behind
+POLICIES = "validatingadmissionpolicies,validatingadmissionpolicybindings"
+KINDS = f"namespaces,customresourcedefinitions,{POLICIES}"  # what the tests leave behind
 
 
 def prepare() -> None:

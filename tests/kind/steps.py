@@ -139,7 +139,7 @@ def test_restart_of_the_node_keeps_pods_versions_and_rows(node, cluster):
 def test_operator_of_the_quickstart_is_uninstalled(node, cluster):
     user("kubectl delete namespace quickstart")
     follow(UNINSTALL, "Uninstall", until="If Helm refuses to uninstall")
-    node.restart(cluster)  # the manual asks for that before another install
+    node.restart(cluster)  # the manual asks for that if the last policies were deleted
 
 
 def test_release_is_installed_from_its_registry(cluster):
