@@ -437,6 +437,11 @@ FOUND = (
         "late-scale-down-is-no-needless-replacement",
         "StatefulSet 3 database Path named: good set +0 scale-down +0.3 scale-up / 7468",
     ),
+    found(
+        "undo-succeeds-while-the-previous-version-starts-again",
+        "DaemonSet 3 stateless Path quota steps named: slow stopping +0.3 kill-agent;"
+        " fails-once failed +4 undo / 9187 false-error 7",
+    ),
 )
 
 

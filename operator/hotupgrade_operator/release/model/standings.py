@@ -35,10 +35,9 @@ def find_standings(
     # no hold if it is that of a named version, or has missed the webhook.
     is_unheld = memory.has_open_release and not wanted.release.holds_rollout
     is_undone = wanted.release is Release.UNDO or is_unheld
-    is_open = wanted.release.holds_rollout or memory.has_open_release
 
     def is_done(pod: AssessedPod) -> bool:
-        if is_open and _is_unready_by_its_stop(pod, target):
+        if _is_unready_by_its_stop(pod):
             return False
         return not (is_undone and _may_be_unready_by_release(memory, pod))
 
@@ -112,8 +111,6 @@ def _may_be_unready_by_release(memory: Memory, pod: AssessedPod) -> bool:
     end of its gap is not enough: it gets clients only when the kubelet has probed it again."""
     if pod.progress is None or pod.stop is None:
         return False
-    if pod.is_down or pod.recovery:
-        return True
     began = format_unix_time(pod.progress.started_at)
     known = entry(memory, memory.stable_revision)
     if known and is_before(began, known.time):
@@ -121,12 +118,15 @@ def _may_be_unready_by_release(memory: Memory, pod: AssessedPod) -> bool:
     return pod.stop.permit is not Permit.STAGE or not is_before(pod.unready_since, began)
 
 
-def _is_unready_by_its_stop(pod: AssessedPod, target: Target) -> bool:
-    """A revision becomes stable without its young pods. The release must still wait until one that
-    has stopped for it is back in its Services."""
+def _is_unready_by_its_stop(pod: AssessedPod) -> bool:
+    """Returns whether it has not been back in its Services since its last stop. A pipeline must
+    wait for that, even if the release has its result: a revision becomes stable without its young
+    pods, and a rejection comes before the previous version has started again."""
     progress = pod.progress
-    if progress is None or pod.stop is None or progress.revision != target.revision:
+    if progress is None or pod.stop is None:
         return False
+    if pod.is_down or pod.recovery:
+        return True
     began, ended = format_unix_time(progress.started_at), format_unix_time(progress.finished_at)
     return began <= pod.unready_since <= ended
 
