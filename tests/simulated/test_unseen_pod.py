@@ -86,3 +86,12 @@ def test_rollback_gives_no_old_image_to_a_deployment_whose_unseen_pod_is_gone():
     played = simulate(story, player_class=AbortsWithoutPods).played
     assert set(played.faults) == {Rule.KEEPS_PODS}  # the story does not name the scale to zero
     assert [each.version for each in played.answers] == [2]
+
+
+def test_held_deployment_starts_no_pod_with_its_image_while_no_operator_answers():
+    """The chart's admission-hold.yaml prevents that on a real cluster."""
+    story = "Deployment 3 stateless Path: fails-once failed +2 kill-operator +0 scale-down / 1"
+    played = simulate(Story.parse(story)).played
+    assert not played.faults
+    assert "the webhook /controllers is missed" in played.log
+    assert "is new: ledger=team/ledger:2-fails-once" not in played.log

@@ -1,6 +1,6 @@
 """Calls the webhooks as the chart's webhook.yaml asks for, and enforces a quota of pods and the
-policies in its admission-data.yaml, admission-restored.yaml and admission-rejected.yaml. Those
-that restrict the operator are in operator_policies.py."""
+policies in its admission-data.yaml, admission-hold.yaml, admission-restored.yaml and
+admission-rejected.yaml. Those that restrict the operator are in operator_policies.py."""
 
 import asyncio
 import base64
@@ -64,6 +64,8 @@ class Admission:
             self._check_restored(write.namespace, after)
         if write.user == CONTROLLER and write.plural in ("pods", "replicasets") and not write.part:
             self._check_rejected(write, before, after)
+            if write.plural == "replicasets" and after:
+                self._check_hold(write.namespace, before, after)
         if write.user == OPERATOR and before:
             self._check_operator(write, before, after)
         if self.guards_revisions and write.user == OPERATOR and _changes_revision(before, after):
@@ -130,6 +132,17 @@ class Admission:
         note = owner["metadata"].get("annotations", {}).get(data_version.ANNOTATION)
         if note and owner["metadata"]["uid"] not in note:
             raise Refusal(422, f"this {owner['kind']} was restored")
+
+    def _check_hold(self, namespace, before, after):
+        owner = self._owner(namespace, after)
+        gets_first_pod = after["spec"]["replicas"] and not (before and before["spec"]["replicas"])
+        if not (owner and gets_first_pod and owner.get("status", {}).get("replicas")):
+            return
+        hold, surges = read_hold(owner), owner["spec"]["strategy"]["type"] != "Recreate"
+        if not (hold.record and surges) or hold.has_good_image:
+            return
+        if image_of(after["spec"]["template"], hold.record.container) == hold.record.image:
+            raise Refusal(422, "the rollout is held, and the operator does not answer")
 
     def _check_rejected(self, write, before, after):
         owner = self._owner(write.namespace, after or before)
