@@ -442,6 +442,11 @@ FOUND = (
         "DaemonSet 3 stateless Path quota steps named: slow stopping +0.3 kill-agent;"
         " fails-once failed +4 undo / 9187 false-error 7",
     ),
+    found(
+        "set-replaces-a-pod-after-a-rollback-while-no-operator-runs",
+        "StatefulSet 3 stateless Image: fails-once failed +2 scale-down +0.3 kill-operator /"
+        " 1050",
+    ),
 )
 
 

@@ -52,6 +52,7 @@ BROKEN_SECONDS = 3  # a pipeline waits so long for a version that cannot arrive
 BACK_OFF_SECONDS = 20  # and so long for the app's back-off, which never comes if a migration fails
 LAST_CHECK_SECONDS = 20
 KUBELET_START_SECONDS = 20  # within this time, a new kubelet may report a ready pod as unready
+OPERATOR_START_SECONDS = 25  # from its kill until a replica leads again
 VERY_SLOW_SECONDS = 140  # two starts
 NO_HELP = "pods were replaced once, and that did not help"
 
@@ -388,6 +389,9 @@ class Player:
         first = replace(first, events=events)
         if first.exit_status == 0 or now() < deadline:  # a timeout claims nothing
             self._checks.append(first)
+        if first.exit_status and Event.KILL_OPERATOR in events and self._enabled:
+            # A rollback only seems to have ended: a set replaces pods until the operator is back.
+            self._stage.sleep(OPERATOR_START_SECONDS)
         if Event.KILL_KUBELET in events and self._was_rejected_as_unready():
             self._note("a person asks to retry after the kubelet's restart")
             self._retry(f"retry/kubelet-{len(self._checks)}")
