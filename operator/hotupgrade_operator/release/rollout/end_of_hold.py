@@ -224,7 +224,8 @@ class _HeldRollout:
         return found.unwatched or (has_gates and self.wanted.release is not Release.UNDO)
 
     def awaits_new_pod(self) -> bool:
-        """No pod runs, because the only one is being replaced: after a failure, or by a step."""
+        """No pod runs, because the only one is being replaced: after a failure, or by a step. Or all
+        pods still start, as after a restore, and a rolling update would skip the steps."""
         wanted, hold = self.wanted, self.hold
         if wanted.seen.workload.replicas == 0:
             return False
@@ -236,7 +237,12 @@ class _HeldRollout:
             return False
         has_begun = hold.replaced > 0 or hold.state.goes_on
         is_followed = bool(wanted.followed_image) and not self.is_edited
-        return has_begun and is_followed and wanted.delivery.can_roll_in_steps
+        starts = any(
+            pod.is_being_restored or starts_soon(pod, self.now)
+            for pod in wanted.pods
+            if pod.is_live and pod.may_become_ready
+        )
+        return (has_begun or starts) and is_followed and wanted.delivery.can_roll_in_steps
 
     def nothing_goes_hot(self) -> bool:
         """There is no pod, the template has changed too much, or no valid spec follows it."""
