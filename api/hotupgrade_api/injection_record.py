@@ -30,8 +30,9 @@ class InjectionRecord(Wire, frozen=True, kw_only=True):
     not_member: the pod was refused, and is certainly none of the workload's serving pods.
     without_owner: the webhook could not ask the workload which named version has the data.
 
-    is_restored_release: the pod was restored with an image of another repository, which it had got
-    hot, and nothing has renamed it. So `image` is a release of the workload, and not a mirror.
+    has_restored_image: the pod was restored with an image that it had got hot. is_restored_release:
+    that image is of another repository, and nothing has renamed it. So `image` is a release of the
+    workload, and not a mirror.
 
     secrets: the names of the mounted Secrets of artifacts.
 
@@ -54,6 +55,7 @@ class InjectionRecord(Wire, frozen=True, kw_only=True):
 
     container: str = ""
     image: str = ""
+    has_restored_image: bool = False
     is_restored_release: bool = False
     revision: str = "image"  # what a new pod starts with
     refused: str = ""

@@ -444,8 +444,12 @@ FOUND = (
     ),
     found(
         "set-replaces-a-pod-after-a-rollback-while-no-operator-runs",
-        "StatefulSet 3 stateless Image: fails-once failed +2 scale-down +0.3 kill-operator /"
-        " 1050",
+        "StatefulSet 3 stateless Image: fails-once failed +2 scale-down +0.3 kill-operator / 1050",
+    ),
+    found(
+        "restored-pod-with-an-overtaken-image-is-in-the-good-replica-set",
+        "Deployment 3 stateless Image repositories: good serving +0.3 release +0.3 restore /"
+        " 5336 kill-after-write 24 slow-agents 29",
     ),
 )
 

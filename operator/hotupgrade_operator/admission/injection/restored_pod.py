@@ -61,7 +61,9 @@ def _with_image(pod: Object, image: str) -> Object:
     notes = {name: text for name, text in notes.items() if name not in running_image.ALL}
     if record.twin:
         notes[ANNOTATION_APP] = twin_container.FIRST_IMAGE
-    record = msgspec.structs.replace(record, image=image, is_restored_release=is_release)
+    record = msgspec.structs.replace(
+        record, image=image, has_restored_image=True, is_restored_release=is_release
+    )
     return with_record({**pod, "spec": spec}, record, notes)
 
 

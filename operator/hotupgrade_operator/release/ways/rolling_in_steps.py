@@ -61,6 +61,8 @@ def strays(wanted: Wanted, target: Target) -> set[str]:
     """Names the pods that go back to the good image, because their image is outdated."""
     found = {name for name, revision in unproven(wanted).items() if revision != target.revision}
     found -= {pod.name for pod in _with_image(wanted, target.image)}
+    if wanted.is_image_of_hold(target) or wanted.is_pulling:
+        found -= _in_good_replica_set(wanted, found)  # they get the next image as their peers do
     return set() if found and wanted.delivery.keeps_data else found
 
 
@@ -83,6 +85,8 @@ def find_fallback(
     reason, message = str(Reason.ROLLOUT_UNDER_WAY), "step by step"
     if back := strays(wanted, target):
         message = f"{len(back)} go back to the last good image"
+        if not wanted.delivery.rules.unavailable and (kept := _in_good_replica_set(wanted, back)):
+            message += f"; maxUnavailable lets no pod stop, so {min(kept)} stays: delete it"
     elif not applies(wanted, memory, target, standings):
         return None
     elif needs_launcher(wanted) and (missed := without_launcher(wanted, standings)):
@@ -99,13 +103,22 @@ def actions(wanted: Wanted, target: Target, now: datetime) -> list[ReplacePods]:
     """Replaces as many pods as the hold already says, because the webhook must know first."""
     hold, back = wanted.seen.workload.hold, strays(wanted, target)
     new = _with_image(wanted, target.image) if target.image == wanted.image_of_hold else []
-    if wanted.spec.workload_ref.kind == "Deployment":
+    needs_deletion = bool(back) and back == _in_good_replica_set(wanted, back)
+    if wanted.spec.workload_ref.kind == "Deployment" and not needs_deletion:
         present = sum(not pod.is_ending for pod in wanted.pods)
         is_scaled = len(new) == hold.replaced and present == wanted.delivery.rules.replicas
         return [] if is_scaled and not back else [ReplacePods()]
     pods = _next_pods(wanted, {pod.name for pod in new}, back)
     chosen = _within_limit(wanted, pods, now)
     return [ReplacePods(tuple(chosen))] if chosen else []
+
+
+def _in_good_replica_set(wanted: Wanted, names: set[str]) -> set[str]:
+    """Returns those of these pods that no scaling replaces. A restore creates a pod with the image
+    that it has got hot, but leaves it in the ReplicaSet of its first image."""
+    if not names or wanted.spec.workload_ref.kind != "Deployment":
+        return set()
+    return names & {pod.name for pod in wanted.pods if pod.record.has_restored_image}
 
 
 def _with_image(wanted: Wanted, image: str) -> list[AssessedPod]:
@@ -119,7 +132,7 @@ def _with_image(wanted: Wanted, image: str) -> list[AssessedPod]:
 
 
 def _next_pods(wanted: Wanted, new: set[str], back: set[str]) -> list[AssessedPod]:
-    """Chooses among the pods of a DaemonSet, or of a StatefulSet from its highest ordinal."""
+    """Chooses the pods to delete, those of a StatefulSet from its highest ordinal."""
     count, rules = wanted.seen.workload.hold.replaced, wanted.delivery.rules
     pods = [pod for pod in wanted.pods if not pod.is_ending]
     pods.sort(key=lambda pod: rules.turn(pod.name, pod.ready))
