@@ -224,8 +224,8 @@ class _HeldRollout:
         return found.unwatched or (has_gates and self.wanted.release is not Release.UNDO)
 
     def awaits_new_pod(self) -> bool:
-        """No pod runs, because the only one is being replaced: after a failure, or by a step. Or all
-        pods still start, as after a restore, and a rolling update would skip the steps."""
+        """No pod runs, because the only one is being replaced: after a failure, or by a step. Or
+        all pods still start, as after a restore, and a rolling update would skip the steps."""
         wanted, hold = self.wanted, self.hold
         if wanted.seen.workload.replicas == 0:
             return False

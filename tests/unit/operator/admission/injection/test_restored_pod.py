@@ -25,6 +25,7 @@ from hotupgrade_operator.objects.records import (
     running_version,
 )
 from hotupgrade_operator.objects.records.data_version import DataVersion
+from hotupgrade_operator.objects.records.injection_record import record_of, with_record
 from tests.worlds.admitted_pods import init_names, pod, record, what
 from tests.worlds.followed_image import FOLLOWS
 from tests.worlds.twin_world import WHOLE
@@ -58,7 +59,9 @@ def released(injection=PATH):
 def test_it_equals_a_new_pod_with_that_image(injection, prepared):
     after = inject_again(as_new(prepared(released(injection))))
     assert after["spec"].pop("ephemeralContainers") == []
-    assert after == created("app:2", injection) == as_new(after)
+    new = created("app:2", injection)
+    record = msgspec.structs.replace(record_of(new), has_restored_image=True)
+    assert after == with_record(new, record, new["metadata"]["annotations"]) == as_new(after)
 
 
 @pytest.mark.parametrize("injection", [PATH, TWIN, KEEPER])
