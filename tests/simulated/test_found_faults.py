@@ -451,6 +451,15 @@ FOUND = (
         "Deployment 3 stateless Image repositories: good serving +0.3 release +0.3 restore /"
         " 5336 kill-after-write 24 slow-agents 29",
     ),
+    found(
+        "restored-pod-keeps-an-undone-image-without-its-hotupgrade",
+        "Deployment 1 stateless Image quota: good serving +0.6 restore +0.3 undo +2"
+        " delete-hotupgrade / 4231",
+    ),
+    found(
+        "hold-ends-before-its-hotupgrade-is-restored",
+        "DaemonSet 2 stateless Path: good serving +2 undo +0 restore +2 delete-hotupgrade / 1597",
+    ),
 )
 
 

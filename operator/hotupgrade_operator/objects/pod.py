@@ -108,6 +108,7 @@ class Pod(ObjectName, frozen=True, gc=False):
         notes, is_first = self.metadata.annotations, self.revision in ("", resource.IMAGE_REVISION)
         added = any(not each.name.startswith(image_container.COMPARING) for each in self.all_tries)
         is_changed = bool(added or notes.image or notes.image_changes) or not is_first
+        is_changed = is_changed or read_record(notes.injected).has_restored_image
         return is_changed and not self.metadata.deletion_timestamp
 
     @property

@@ -32,6 +32,7 @@ class Workload:
 
     found: bool = True
     uid: str = ""
+    created: str = ""  # RFC 3339
     hold: Hold = FREE
     may_have_missed_pod: bool = False  # during its hold: records/watched_set.py
     data_version: DataVersion | None = None

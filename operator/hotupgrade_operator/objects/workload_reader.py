@@ -31,6 +31,7 @@ WRONG_TYPE = (LookupError, TypeError, AttributeError, ValueError)
 
 class _Meta(msgspec.Struct, rename="camel"):
     uid: str = ""
+    creation_timestamp: str | None = None
     generation: int = 0
     labels: dict[str, str] = {}
     annotations: dict[str, str] | None = None
@@ -88,6 +89,7 @@ def read_workload(raw: bytes, kind: str) -> Workload:
     return replace(
         read,
         uid=found.metadata.uid,
+        created=found.metadata.creation_timestamp or "",
         data_version=data_version.read(notes.get(data_version.ANNOTATION, "")),
         hot_upgrade=found.metadata.labels[LABEL_HELD] if held else named,
         generation=found.metadata.generation,

@@ -172,6 +172,8 @@ class Executor:
         self._give_up_labels(self._pods.uids_of(namespace, name))
         released = await self._features.autoscalers.release(namespace, name)
         for kind, workload in self._cluster.held_workloads.names_of(namespace, name):
+            if await self._orphans.awaits_restore((namespace, name), kind, workload):
+                return True
             await self._orphans.end_hold((namespace, name), kind, workload)
         for pod in self._pods.pods_of(namespace, name):
             if is_detached(pod.metadata.labels):

@@ -20,7 +20,7 @@ from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.held_rollout import HeldRollout
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.objects.pod import Pod
-from hotupgrade_operator.objects.records.hold import read_hold, read_started
+from hotupgrade_operator.objects.records.hold import may_be_in_restore, read_hold, read_started
 from hotupgrade_operator.objects.records.injection_record import read_record
 from hotupgrade_operator.objects.template_image import image_of
 from hotupgrade_operator.objects.twin_pod import read_twin_pod
@@ -46,6 +46,14 @@ class OrphanCleanup:
     def forget(self, namespace: str, name: str) -> None:
         """Call it for a HotUpgrade that exists, because its pods may hold a new process again."""
         self._clean.pop((namespace, name), None)
+
+    async def awaits_restore(self, hot_upgrade: tuple[str, str], kind: str, workload: str) -> bool:
+        """Returns whether this held workload's HotUpgrade may still come. Raises ApiError."""
+        if any(pod.ready for pod in self._pods.pods_of(*hot_upgrade)):
+            return False
+        found = await self._cluster.held_rollouts[kind].read(hot_upgrade[0], workload)
+        created = found["metadata"].get("creationTimestamp", "") if found else ""
+        return may_be_in_restore(created, clock.now())
 
     async def end_hold(self, hot_upgrade: tuple[str, str], kind: str, workload: str) -> None:
         """Leaves the rest of a release to the workload's controller. Raises ApiError."""

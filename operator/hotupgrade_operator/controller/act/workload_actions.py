@@ -166,6 +166,8 @@ class WorkloadActions:
             image, settings = wanted.image_of_hold, seen.workload.hold.new_settings
             await held.release_upgraded(seen.namespace, ref.name, wanted.app.name, image, settings)
         else:
+            pods = (self._pods.find_same((seen.namespace, p.name), p.uid) for p in action.outdated)
+            await held.outdate(seen.namespace, ref.name, [*filter(None, pods)])
             await held.release(seen.namespace, ref.name, generation=seen.workload.generation)
 
     async def _label_pods(self, wanted: Wanted) -> bool:

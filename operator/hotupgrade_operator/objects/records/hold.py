@@ -22,6 +22,7 @@ release/delivery find an obstacle in the template, unless steps or an unknown co
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from datetime import datetime
 from enum import Enum, StrEnum, auto
 from types import MappingProxyType
 from typing import Any
@@ -33,6 +34,7 @@ from hotupgrade_api.resource import LABEL_HELD
 from hotupgrade_api.stop_first import StartedVersion
 from hotupgrade_operator.objects.app_init_containers import with_image, with_init_image
 from hotupgrade_operator.objects.kube.resource import Object, annotations_of
+from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.template_image import (
     differ_only_in_image,
     digest_without_image,
@@ -48,6 +50,7 @@ ANNOTATION_STATE = "hotupgrade.io/hold-state"
 ANNOTATION_REPLACED = "hotupgrade.io/hold-replaced"
 ANNOTATION_STARTED = "hotupgrade.io/hold-started"
 ANNOTATION_GUARDED = "hotupgrade.io/hold-guarded"
+RESTORE_SECONDS = 10.0
 NOT_STARTED = StartedVersion()
 MOST_OVERTAKEN_IMAGES = 10  # a hold lasts as long as its releases fail, and annotations are limited
 
@@ -267,6 +270,12 @@ def gets_template(of_pods: Object, workload: Object, container: str) -> bool:
         differ_only_in_image(plain_template(own), plain_template(with_labels(e, former)), container)
         for e in brought
     )
+
+
+def may_be_in_restore(created: str, now: datetime) -> bool:
+    """Takes the creation time of a held workload. A restore creates one object after the other, so
+    it is no reason to end such a young hold that its pods or its HotUpgrade are missing."""
+    return bool(created) and seconds_since(created, now) < RESTORE_SECONDS
 
 
 def is_labelled(workload: Object) -> bool:

@@ -285,6 +285,8 @@ class ReleaseWorkload:
     command: ClassVar[str] = "ReleaseWorkload"
     upgraded: bool
     why: Why = field(default=NO_CAUSE, compare=False)  # pods are replaced; only for the history
+    # Its controller must replace these, whichever template the workload gets next.
+    outdated: tuple[PodObservation, ...] = field(default=(), compare=False)
 
 
 @dataclass(frozen=True)

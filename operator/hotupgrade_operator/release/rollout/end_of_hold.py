@@ -11,7 +11,13 @@ from datetime import datetime
 from hotupgrade_api.plain_text import one_line
 from hotupgrade_api.revision import restart_of
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
-from hotupgrade_operator.objects.records.hold import Hold, HoldEvent, HoldState, next_state
+from hotupgrade_operator.objects.records.hold import (
+    Hold,
+    HoldEvent,
+    HoldState,
+    may_be_in_restore,
+    next_state,
+)
 from hotupgrade_operator.release.delivery.table import is_gated, may_roll
 from hotupgrade_operator.release.model.actions import ReleaseWorkload, ReportHold
 from hotupgrade_operator.release.model.causes import NO_CAUSE, CauseId, Why
@@ -31,7 +37,7 @@ from hotupgrade_operator.release.rollout.decision import (
 )
 from hotupgrade_operator.release.rollout.rejection import is_overdue
 from hotupgrade_operator.release.rollout.steps import window_is_over
-from hotupgrade_operator.release.ways import rolling_in_steps
+from hotupgrade_operator.release.ways import rolling_in_steps, wrong_image
 from hotupgrade_operator.release.ways.side_by_side import PULL_SECONDS
 
 MAX_REASON_CHARACTERS = 500
@@ -48,9 +54,11 @@ def actions(
     rollout = _HeldRollout(wanted, hold, decision, state, failure, now)
     event = _event(rollout) if wanted.release.holds_rollout else HoldEvent.NO_CHANGE
     after = next_state(hold.state, event)
+    if event is HoldEvent.MUST_ROLL:
+        restored = wrong_image.restored_in_hold(wanted)
+        return [ReleaseWorkload(upgraded=False, why=_why_it_rolls(rollout), outdated=restored)]
     if after is HoldState.FREE:
-        why = _why_it_rolls(rollout) if event is HoldEvent.MUST_ROLL else NO_CAUSE
-        return [ReleaseWorkload(upgraded=event is HoldEvent.DELIVERED, why=why)]
+        return [ReleaseWorkload(upgraded=event is HoldEvent.DELIVERED)]
     goes_back = after is HoldState.FAILED and decision.goal is Goal.ROLL_BACK
     # If more than the image has changed, only a Deployment still has the good template. For another
     # workload, the guard would refuse every new pod.
@@ -76,6 +84,7 @@ def _event(rollout: "_HeldRollout") -> HoldEvent:
     rules = (
         (rollout.edit_may_fix_halt, HoldEvent.MUST_ROLL),
         (rollout.is_rejected, HoldEvent.REJECTED),
+        (rollout.awaits_adoption, stays),
         (rollout.changes_used_label, HoldEvent.MUST_ROLL),
         (rollout.no_pod_starts, HoldEvent.MUST_ROLL),
         (rollout.cannot_be_pulled, HoldEvent.MUST_ROLL),
@@ -171,6 +180,15 @@ class _HeldRollout:
     def is_rejected(self) -> bool:
         """The rollout stays held, whatever happens to the pods or to the rest of the template."""
         return bool(self.failure)
+
+    def awaits_adoption(self) -> bool:
+        """The workload has just been restored with its hold, and its controller or the watch does
+        not have its pods yet. The rules below would take it for a workload without pods."""
+        workload, pods = self.wanted.seen.workload, self.wanted.pods
+        if not may_be_in_restore(workload.created, self.now):
+            return False
+        are_known = 0 < len(pods) == workload.created_pods
+        return workload.replicas != 0 and not (are_known or any(pod.started for pod in pods))
 
     def changes_used_label(self) -> bool:
         """A Service may already wait for the label's new value. Only a Deployment rolls such a

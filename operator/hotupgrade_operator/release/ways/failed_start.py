@@ -36,6 +36,7 @@ from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.origin import is_other_release
 from hotupgrade_operator.release.model.revisions import entry
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
+from hotupgrade_operator.release.ways.wrong_image import restored_in_hold
 
 MOST_FAILURES = 2
 PATIENCE_SECONDS = 30.0  # the kubelet starts a container four times meanwhile
@@ -84,7 +85,12 @@ def replacements(
     if rolls:  # a StatefulSet replaces no pod while one is not ready
         pods = pods or [pod for pod in wanted.pods if _may_be_down(wanted, pod)]
         started = wanted.seen.memory.started
-        touched = (p for p in pods if p.is_down or p.is_stopping_first or started.includes(p.name))
+        restored = {pod.name for pod in restored_in_hold(wanted)}
+        touched = (
+            p
+            for p in pods
+            if p.is_down or p.is_stopping_first or started.includes(p.name) or p.name in restored
+        )
         pods = [p for p in touched if wanted.delivery.rules.is_ordered and not _is_fresh(wanted, p)]
     elif goes_back:
         pods = [pod for pod in pods if _keeps_failing(wanted, pod) and _may_be_deleted(wanted, pod)]

@@ -38,6 +38,18 @@ def problem(wanted: Wanted, pod: AssessedPod) -> str:
     return f"it was created with {pod.first_image}, but the pod template has {wanted.app.image}"
 
 
+def restored_in_hold(wanted: Wanted) -> tuple[AssessedPod, ...]:
+    """Returns the pods that the controller would keep after an undo, although they have an image of
+    the held release. They are marked while the hold lasts, as the HotUpgrade may be deleted later.
+    A pod with data or with an unfinished restore is not, because its successor could damage it."""
+    record = wanted.seen.workload.hold.record
+    if record is None or wanted.delivery.keeps_data or not may_roll(wanted.spec):
+        return ()
+    restored = (pod for pod in wanted.pods if pod.record.has_restored_image and pod.is_live)
+    images = (wanted.overtaken_images | {record.image}) - {record.good_image}
+    return tuple(pod for pod in restored if pod.origin in images and not pod.is_being_restored)
+
+
 def have_template_image(wanted: Wanted) -> bool:
     """Returns whether these pods differ from the template only in their variables."""
     return {pod.running_image or pod.first_image for pod, _ in pods(wanted)} == {wanted.app.image}
