@@ -469,8 +469,11 @@ def test_fault_stays_mended(text):
 
 
 def test_pipeline_waits_for_a_crashing_pod_that_is_about_to_be_replaced():
-    """The judge allows a pipeline to fail before the story ends well."""
-    story = Story.parse("DaemonSet 2 stateless Path: broken starting +0.3 undo +0 restore / 6934")
+    """The judge allows a pipeline to fail before the story ends well. Without the policy, the pod
+    would already be marked at the end of the hold."""
+    story = Story.parse(
+        "DaemonSet 2 stateless Path: broken starting +0.3 undo +0 restore / 6934 refuse-revisions 1"
+    )
     played = simulate(story).played
     assert not played.faults
     assert "PodsNotReplaced" in played.log
