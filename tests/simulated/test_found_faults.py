@@ -460,6 +460,11 @@ FOUND = (
         "hold-ends-before-its-hotupgrade-is-restored",
         "DaemonSet 2 stateless Path: good serving +2 undo +0 restore +2 delete-hotupgrade / 1597",
     ),
+    found(
+        "controller-counts-on-a-pod-that-withdraws-without-an-operator",
+        "DaemonSet 3 stateless Image: good serving +4 kill-operator +0 release +0.3 release /"
+        " 9704 kill-before-write 9",
+    ),
 )
 
 

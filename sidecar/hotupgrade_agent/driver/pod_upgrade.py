@@ -7,6 +7,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, TypeVar
 
+from hotupgrade_agent.driver.operator_contact import OperatorContact
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.telemetry import metrics
 from hotupgrade_agent.upgrade import events, stop_first
@@ -43,6 +44,7 @@ class PodUpgrade:
         self._gap_file = partial(stop_first.gap_file, startup or Startup())
         self.clock = clock
         self.journal = store.journal()
+        self.operator = OperatorContact()
         self.waits_for = ""
         self._next_report = 0.0  # in monotonic seconds
         self.sequence = 0
@@ -57,6 +59,7 @@ class PodUpgrade:
     async def begin(self, command: UpgradeCommand, serving: str) -> None:
         """serving: the revision that gets new connections. No `await` may come between the caller's
         check of `journal` and this call: another command could arrive."""
+        self.operator.begin_upgrade()
         await self.open(begun(command, serving, self._store.current(), self.clock(), self.journal))
 
     async def open(self, journal: Journal) -> None:

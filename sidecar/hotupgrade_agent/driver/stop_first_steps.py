@@ -1,6 +1,7 @@
 """The steps in which an upgrade that stops first differs: the stop, the release and a failure."""
 
 import asyncio
+import logging
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
@@ -24,6 +25,8 @@ from hotupgrade_api.stop_first import Permit, Start
 
 if TYPE_CHECKING:
     from hotupgrade_agent.driver.keeper_steps import KeeperSteps
+
+log = logging.getLogger("hotupgrade.agent")
 
 WAIT_SECONDS = 1.0
 SILENT_SECONDS = 5.0  # without an answer of the launcher, its container counts as ended
@@ -89,12 +92,24 @@ class StopFirstSteps:
                 await self._upgrade.sleep(WAIT_SECONDS, journal)
                 return None
         elif is_staged:
-            may_stop = stop_first.progress_of(journal).permit.includes(Permit.STOP)
-            await self._upgrade.sleep(seconds if may_stop else None, journal)
+            permit = stop_first.progress_of(journal).permit
+            if permit is Permit.WITHDRAW:
+                return await self._stay_withdrawn(journal)
+            await self._upgrade.sleep(seconds if permit.includes(Permit.STOP) else None, journal)
             status = await self._launcher.status()
         if self.keeper is not None:
             return await self.keeper.start(journal)
         return await self._process.start(journal, status)
+
+    async def _stay_withdrawn(self, journal: Journal) -> Permit:
+        """Returns the pod to its Services if the operator has gone. The workload's controller then
+        replaces pods, and counts on this one until the kubelet has seen its probe fail."""
+        operator = self._upgrade.operator
+        while seconds := operator.seconds_until_lost():
+            await self._upgrade.sleep(seconds, journal)
+        operator.wait_longer()
+        log.warning("the operator does not call, so the pod returns to its Services")
+        return Permit.STAGE
 
     async def _kept(self, journal: Journal) -> stop_first.Kept:
         revision = stop_first.kept_revision(journal)

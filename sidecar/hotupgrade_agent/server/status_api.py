@@ -65,7 +65,7 @@ class StatusApi:
         return await self.answer(request)
 
     async def _wait(self, condition: Callable[[], bool], seconds: float) -> None:
-        with suppress(TimeoutError):
+        with self.upgrade.operator.request(), suppress(TimeoutError):
             async with asyncio.timeout(seconds), self.upgrade.changed:
                 await self.upgrade.changed.wait_for(condition)
 
@@ -74,7 +74,8 @@ class StatusApi:
     ) -> web.Response:
         """The answer to every command for the upgrade, too."""
         known = request.query.get(later_reasons.PARAMETER, "").split(",")
-        return messages.answer(later_reasons.readable(await self._read(), known), status)
+        with self.upgrade.operator.request():
+            return messages.answer(later_reasons.readable(await self._read(), known), status)
 
     async def _ask_launcher(self) -> tuple[LauncherStatus | None, str]:
         """Its status, and why that is missing or incomplete."""

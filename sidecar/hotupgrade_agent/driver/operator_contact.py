@@ -1,0 +1,34 @@
+"""Notices that the operator has gone. During an upgrade, it nearly always has a request open."""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from hotupgrade_api import clock
+
+FIRST_PATIENCE_SECONDS = 2.0  # well below the time in which a readiness probe usually gives up
+
+
+class OperatorContact:
+    def __init__(self) -> None:
+        self._open, self._last = 0, clock.monotonic()
+        self._patience = FIRST_PATIENCE_SECONDS
+
+    @contextmanager
+    def request(self) -> Iterator[None]:
+        self._open += 1
+        try:
+            yield
+        finally:
+            self._open, self._last = self._open - 1, clock.monotonic()
+
+    def seconds_until_lost(self) -> float:
+        """Returns the time that is left at least, or 0 if the operator counts as gone."""
+        silent = 0.0 if self._open else clock.monotonic() - self._last
+        return max(0.0, self._patience - silent)
+
+    def wait_longer(self) -> None:
+        """Call it after each loss. An operator that is only busy must get through in the end."""
+        self._patience *= 2
+
+    def begin_upgrade(self) -> None:
+        self._patience = FIRST_PATIENCE_SECONDS
