@@ -1,6 +1,8 @@
 """The operator's steps for a pod whose old process stops first, and what its tests look at."""
 
 import json
+from contextlib import closing, contextmanager
+from http.client import HTTPSConnection
 
 from tests.functional.launcher_process import (
     Load,
@@ -28,6 +30,15 @@ def stage(pod, artifacts, name, go_back=False, health=None, **handoff):
 def permit(pod, name, how_far):
     answer = pod.request("PUT", "/v1/permit", {**pod.target("r", f"u-{name}"), "permit": how_far})
     assert answer[0] == 200, answer
+
+
+@contextmanager
+def withdrawn(pod, name):
+    """Keeps a request open, as the operator does. Without one, the pod returns to its Services."""
+    with closing(HTTPSConnection("127.0.0.1", pod.port, context=pod.as_operator())) as connection:
+        connection.request("GET", "/v1/status?after=1000000&wait=60")
+        permit(pod, name, "withdraw")
+        yield
 
 
 def reaches(pod, state):

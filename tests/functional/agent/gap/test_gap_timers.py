@@ -6,13 +6,20 @@ The timers here last an hour. So a release that ends has not waited for them.
 import json
 import shutil
 import subprocess
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 
 import pytest
 
 from hotupgrade_api.pod_layout import ENV_DEFAULT_HEALTH
 from tests.functional.agent.app_pod import AppPod
-from tests.functional.agent.gap.stopping_pod import PATIENT, gap, permit, reaches, stage, versions
+from tests.functional.agent.gap.stopping_pod import (
+    PATIENT,
+    gap,
+    reaches,
+    stage,
+    versions,
+    withdrawn,
+)
 from tests.functional.launcher_process import (
     Load,
     free_port,
@@ -82,9 +89,8 @@ def test_timers_hold(tmp_path, artifacts, case):
     ready, host = tmp_path / "ready", "127.0.0.1" if case == "loopback" else "0.0.0.0"
     with pod_with(tmp_path, host, startup=SLOW, health=passes_if(ready)) as pod:
         stage(pod, artifacts, "v2", health=OWN, shortenGap=case != "no field")
-        if case == "other pods serve":
-            permit(pod, "v2", "withdraw")
-        start(pod)
+        with withdrawn(pod, "v2") if case == "other pods serve" else nullcontext():
+            start(pod)
         waits_for(pod, f"the initialDelaySeconds of its probes, {HOUR} s")
         assert runs(ready) == 0
 

@@ -19,6 +19,7 @@ from tests.functional.agent.gap.stopping_pod import (
     reaches,
     stage,
     versions,
+    withdrawn,
 )
 from tests.functional.launcher_process import (
     Load,
@@ -49,9 +50,10 @@ def undo(pod):
 
 def test_agent_goes_only_as_far_as_it_may_and_clients_wait(pod, artifacts):
     file = stage(pod, artifacts, "v2")
-    for how_far, expected in (("withdraw", {}), ("stage", None)):
-        permit(pod, "v2", how_far)
-        assert (gap(pod), versions(pod)) == (expected, {"v1"})
+    with withdrawn(pod, "v2"):
+        assert (gap(pod), versions(pod)) == ({}, {"v1"})
+        permit(pod, "v2", "stage")
+        assert (gap(pod), versions(pod)) == (None, {"v1"})
     permit(pod, "v2", "stop")
     reaches(pod, "stopped")
     waiting = Load(pod.url, "-requests", "1", *PATIENT)
@@ -180,10 +182,23 @@ def test_process_that_fails_its_startup_probe_is_started_again(tmp_path, artifac
         until("a second start", lambda: pod.launcher.status()["upgrade"].get("generation") == 3)
 
 
+def test_withdrawn_pod_returns_to_its_services_when_the_operator_has_gone(pod, artifacts):
+    stage(pod, artifacts, "v2")
+    with withdrawn(pod, "v2"):
+        seen = pod.status()["progress"]["commands"]
+        assert gap(pod) == {}
+    until("its readiness probe passes", lambda: gap(pod) is None)
+    late = {**pod.target("r", "u-v2"), "permit": "start", "seen": seen}
+    assert pod.request("PUT", "/v1/permit", late)[0] == 409
+    assert versions(pod) == {"v1"}
+    permit(pod, "v2", "start")
+    assert pod.finished("u-v2")["state"] == "committed"
+
+
 def test_peers_reach_an_unready_process_once_its_pod_is_out_of_the_service(pod, artifacts):
     stage(pod, artifacts, "down")
-    permit(pod, "down", "withdraw")
-    permit(pod, "down", "start")
+    with withdrawn(pod, "down"):
+        permit(pod, "down", "start")
     reaches(pod, "probing")
     assert until("it answers", lambda: versions(pod)) == {"v3"}
     assert not gap(pod).get("readyUntil")
