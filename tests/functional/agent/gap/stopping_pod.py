@@ -34,9 +34,9 @@ def permit(pod, name, how_far):
 
 @contextmanager
 def withdrawn(pod, name):
-    """Keeps a request open, as the operator does. Without one, the pod returns to its Services."""
+    """Keeps a watch open, as the operator does. Without one, the pod returns to its Services."""
     with closing(HTTPSConnection("127.0.0.1", pod.port, context=pod.as_operator())) as connection:
-        connection.request("GET", "/v1/status?after=1000000&wait=60")
+        connection.request("POST", "/v1/watch?after=1000&wait=60", headers={"Content-Length": "1"})
         permit(pod, name, "withdraw")
         yield
 
