@@ -465,6 +465,10 @@ FOUND = (
         "DaemonSet 3 stateless Image: good serving +4 kill-operator +0 release +0.3 release /"
         " 9704 kill-before-write 9",
     ),
+    found(
+        "stopped-pod-reboots-while-its-hotupgrade-is-deleted",
+        "StatefulSet 3 migration Image: fails-once starting +0 reboot +2 delete-hotupgrade / 9269",
+    ),
 )
 
 

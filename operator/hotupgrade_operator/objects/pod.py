@@ -112,6 +112,10 @@ class Pod(ObjectName, frozen=True, gc=False):
         return is_changed and not self.metadata.deletion_timestamp
 
     @property
+    def is_being_restored(self) -> bool:
+        return not self.started and self.has_init_container(RESTORE_HELPER)
+
+    @property
     def published(self) -> tuple[str, str]:
         """Returns the revision and the version that the operator has written on the pod."""
         return self.revision, self.metadata.annotations.version

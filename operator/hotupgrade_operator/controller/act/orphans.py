@@ -86,6 +86,7 @@ class OrphanCleanup:
             pod.metadata.name: pod.metadata.uid
             for pod in unready
             if pod.metadata.name in read_started(workload).pods and _has_agent(pod)
+            if not pod.is_being_restored  # its successor would start on half of the files
             for record in [read_record(pod.metadata.annotations.injected)]
             if record.image != image_of(template, record.container)
         }
@@ -99,7 +100,7 @@ class OrphanCleanup:
     async def clean_up(self, namespace: str, name: str) -> bool | None:
         """Returns whether a pod is still changing, or None if every pod is clean."""
         clean = self._clean.setdefault((namespace, name), set())
-        pods = [pod for pod in self._pods.pods_of(namespace, name) if _has_agent(pod)]
+        pods = [p for p in self._pods.pods_of(namespace, name) if p.started and _has_agent(p)]
         clean &= {pod.metadata.uid for pod in pods}
         limit = asyncio.Semaphore(MAX_CONCURRENT)
 
@@ -176,5 +177,4 @@ def _waits_for_operator(progress: Progress) -> bool:
 
 
 def _has_agent(pod: Pod) -> bool:
-    terminating = bool(pod.metadata.deletion_timestamp)
-    return pod.started and not terminating and pod.has_init_container(AGENT_CONTAINER)
+    return not pod.metadata.deletion_timestamp and pod.has_init_container(AGENT_CONTAINER)

@@ -22,7 +22,7 @@ from hotupgrade_operator.objects.kube.pod_status import (
     ready_since,
     unready_since,
 )
-from hotupgrade_operator.objects.pod import RESTORE_HELPER, Pod
+from hotupgrade_operator.objects.pod import Pod
 from hotupgrade_operator.objects.records.injection_record import read_record
 from hotupgrade_operator.objects.twin_pod import read_twin_pod
 from hotupgrade_operator.release.model.observation import PodObservation
@@ -132,7 +132,7 @@ def _without_agent(pod: Pod, writes: _Writes) -> PodObservation:
         terminating=bool(pod.metadata.deletion_timestamp),
         node_is_lost=node_is_lost,
         started=pod.started,
-        is_being_restored=not pod.started and pod.has_init_container(RESTORE_HELPER),
+        is_being_restored=pod.is_being_restored,
         injected=pod.has_init_container(AGENT_CONTAINER),
         record=record,
         refused=record.refused,

@@ -79,7 +79,7 @@ def replacements(
     is_stale = rolls and hold.state is HoldState.STALE  # the webhook has missed the next image
     if wanted.delivery.may_overlap or not ((hold.record or is_stale) and may_roll(wanted.spec)):
         return []
-    pods = [pod for pod in wanted.pods if pod.is_live and not pod.ready]
+    pods = [pod for pod in wanted.pods if pod.is_live and not (pod.ready or pod.is_being_restored)]
     if is_stale:  # a successor may have that image already
         pods = [pod for pod in pods if pod.stop or pod.origin != wanted.app.image]
     if rolls:  # a StatefulSet replaces no pod while one is not ready
@@ -128,7 +128,7 @@ def _may_be_down(wanted: Wanted, pod: AssessedPod) -> bool:
     memory = wanted.seen.memory
     is_first = len(wanted.pods) > 1 and memory.started.pods == [pod.name]
     has_stayed_ready = not is_before(memory.upgrade_started_at, pod.ready_since)
-    return pod.is_live and pod.agent is None and is_first and has_stayed_ready
+    return pod.is_live and pod.ready and pod.agent is None and is_first and has_stayed_ready
 
 
 def _is_edited(wanted: Wanted, memory: Memory) -> bool:

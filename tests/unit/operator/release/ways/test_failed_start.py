@@ -113,6 +113,16 @@ def test_rejection_by_a_person_stays():
     assert (w.condition("Halted"), w.releases) == (("True", "Aborted"), [])
 
 
+@pytest.mark.parametrize(("is_being_restored", "deleted"), [(True, 0), (False, 1)])
+def test_edit_deletes_no_pod_whose_volumes_are_being_restored(is_being_restored, deleted):
+    w = starting(1)
+    waiting = replace(w.find("web-0"), agent=None, started=False, ready=False)
+    w.put(replace(waiting, is_being_restored=is_being_restored))
+    w.change_hold(is_edited=True)
+    w.reconcile()
+    assert (w.created_pods, w.releases) == (deleted, [False])
+
+
 def test_edit_during_a_halt_replaces_the_broken_pod_and_rolls():
     w, _ = halted()
     w.change_hold(is_edited=True)
