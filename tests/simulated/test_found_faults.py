@@ -469,6 +469,11 @@ FOUND = (
         "stopped-pod-reboots-while-its-hotupgrade-is-deleted",
         "StatefulSet 3 migration Image: fails-once starting +0 reboot +2 delete-hotupgrade / 9269",
     ),
+    found(
+        "agent-waits-for-a-rounding-error",
+        "StatefulSet 2 database Image quota webhook: slow / 3470 kill-before-write 18"
+        " lose-answer 18",
+    ),
 )
 
 
