@@ -474,6 +474,11 @@ FOUND = (
         "StatefulSet 2 database Image quota webhook: slow / 3470 kill-before-write 18"
         " lose-answer 18",
     ),
+    found(
+        "controller-deletes-a-pod-that-has-just-become-ready-again",
+        "DaemonSet 3 stateless Image quota restarts: good stopping +1 kill-kubelet +0.3"
+        " delete-hotupgrade / 872",
+    ),
 )
 
 

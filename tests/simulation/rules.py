@@ -24,6 +24,7 @@ class Rules:
         self._losses = []  # when a serving pod was lost, or a further one was wanted
         self._sizes = []  # until when a workload had each of its earlier numbers of pods
         self._kills = {}  # by the pod's UID, when the story has last killed one of its containers
+        self._ready_at = {}  # by UID, when the pod has last become ready
         self._first_labels = {}  # by UID, of pods that were created since the template has changed
         world.server.subscribers.append(self._changed)
 
@@ -72,6 +73,8 @@ class Rules:
                 self._first_labels[meta["uid"]] = meta["labels"].get("controller-revision-hash")
         elif change.plural == "pods" and is_terminating(after) and not is_terminating(before):
             self._check_deletion(before, user)
+        elif change.plural == "pods" and is_ready(after) and not is_ready(before):
+            self._ready_at[after["metadata"]["uid"]] = clock.monotonic()
 
     def _check_deletion(self, pod, user):
         """A ReplicaSet's deletions are left out: it cannot tell a rollout from a scale-down."""
@@ -98,11 +101,13 @@ class Rules:
 
     def _is_unready_by_kill(self, pod):
         """Any container's end makes a pod unready, and so does the kubelet's restart. A controller
-        deletes such a pod at once, also without hotupgrade."""
+        deletes such a pod at once, also without hotupgrade. It may be ready again by then."""
         world, at = self._world, self._kills.get(pod["metadata"]["uid"])
         by_container = at is not None and at > clock.monotonic() - UNKNOWN_SECONDS
         by_kubelet = any(each > world.now() - UNKNOWN_SECONDS for each in world.kubelet_kills)
-        return (by_container or by_kubelet) and not is_ready(pod)
+        ready_for = clock.monotonic() - self._ready_at.get(pod["metadata"]["uid"], 0)
+        was_unready = not is_ready(pod) or ready_for < LATE_WATCH_SECONDS
+        return (by_container or by_kubelet) and was_unready
 
     def _check_status(self, found):
         """Ready must be true for the generations that it names."""
