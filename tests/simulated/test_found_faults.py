@@ -479,6 +479,10 @@ FOUND = (
         "DaemonSet 3 stateless Image quota restarts: good stopping +1 kill-kubelet +0.3"
         " delete-hotupgrade / 872",
     ),
+    found(
+        "back-off-of-a-killed-twin-counts-against-its-next-image",
+        "Deployment 3 stateless Image: slow done +0 undo +2 kill-twin / 4871 false-error 25",
+    ),
 )
 
 

@@ -163,12 +163,22 @@ def _start_problem(pod: PodObservation, target: Target, now: datetime) -> str:
     twin = pod.twin.twin
     if twin.version.upgrade == progress.id:
         why = f"container {twin.name} cannot start: {twin.status.reason}"
-        return why if twin.cannot_start else ""
+        return why if twin.cannot_start and not _may_be_of_last_image(pod.twin, now) else ""
     source = image_source(target.artifact)
     check = whole_image.last_check(
         pod, Image(target.image, image_digest(source.ref) if source else ""), progress.id, now
     )
     return f"the image cannot start: {check.problem}" if check and check.cannot_start else ""
+
+
+def _may_be_of_last_image(pod: TwinPod, now: datetime) -> bool:
+    """Returns whether the twin's failure may be from before its change, as after a kill. Any other
+    failure counts at once, because the pod is unready until the twin runs."""
+    status, changes = pod.twin.status, pod.changes
+    if status.restart_count != changes.restarts:
+        return False
+    was_down = not changes.ready_since or status.reason == "CrashLoopBackOff"
+    return was_down and seconds_since(changes.at, now) < keeper.STATUS_SECONDS
 
 
 def _restore(so_far: PlanSoFar, now: datetime) -> list[TwinAction]:
