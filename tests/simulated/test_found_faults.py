@@ -483,6 +483,11 @@ FOUND = (
         "back-off-of-a-killed-twin-counts-against-its-next-image",
         "Deployment 3 stateless Image: slow done +0 undo +2 kill-twin / 4871 false-error 25",
     ),
+    found(
+        "edit-deletes-the-pods-that-a-restarted-kubelet-reports-as-unready",
+        "StatefulSet 3 database Image: slow serving +4 kill-kubelet +1 edit / 1902 miss-webhook 40"
+        " miss-webhook 40 stale-watches 24",
+    ),
 )
 
 

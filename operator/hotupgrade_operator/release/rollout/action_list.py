@@ -102,7 +102,7 @@ def list_actions(
     actions += _publish_revisions(wanted, state.standings, labels, keep)
     if not wanted.delivery.may_overlap or wanted.seen.workload.hold.started.revision:
         so_far = PlanSoFar(memory, target, state.standings, (*actions,))
-        actions = _for_stop_first(wanted, goal, so_far)
+        actions = _for_stop_first(wanted, goal, so_far, now)
     return tuple(actions)
 
 
@@ -121,14 +121,14 @@ def _may_end_upgrade(decision: Decision, pod: AssessedPod) -> bool:
     return not (decision.goal is Goal.HALT and pod.is_starting)
 
 
-def _for_stop_first(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> list[Action]:
+def _for_stop_first(wanted: Wanted, goal: Goal, so_far: PlanSoFar, now: datetime) -> list[Action]:
     """Failed pods are deleted before the hold ends, and after the version is stored."""
     memory, actions = so_far.memory, [*so_far.actions]
     rolls = any(
         isinstance(a, StartRollingUpdate) or a == ReleaseWorkload(upgraded=False) for a in actions
     )
     goes_back = goal is Goal.ROLL_BACK
-    failed = failed_start.replacements(wanted, memory, goes_back=goes_back, rolls=rolls)
+    failed = failed_start.replacements(wanted, memory, now, goes_back=goes_back, rolls=rolls)
     # No pod stops for a hot upgrade if the workload replaces it anyway.
     kept = (each for each in actions if not (rolls and isinstance(each, SetPermit)))
     actions = [*failed, *(init_runs.with_app_image(wanted, each) for each in kept)]

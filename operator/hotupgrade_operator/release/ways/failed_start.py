@@ -21,10 +21,12 @@ from datetime import datetime
 
 from msgspec.structs import replace
 
+from hotupgrade_api.agent_messages import AgentStatus
 from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import HistoryEntry
 from hotupgrade_api.revision import program_of
+from hotupgrade_api.stop_first import Permit
 from hotupgrade_operator.objects.kube.timestamps import is_before, seconds_since
 from hotupgrade_operator.objects.records.hold import HoldState
 from hotupgrade_operator.objects.records.revision_labels import REVISION_HASH
@@ -33,9 +35,11 @@ from hotupgrade_operator.release.model.actions import ReplacePods
 from hotupgrade_operator.release.model.condition import DECIDED
 from hotupgrade_operator.release.model.history import without_rejection
 from hotupgrade_operator.release.model.memory import Memory
+from hotupgrade_operator.release.model.observation import BEFORE_RELEASE
 from hotupgrade_operator.release.model.origin import is_other_release
 from hotupgrade_operator.release.model.revisions import entry
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
+from hotupgrade_operator.release.ways.stop_first import is_briefly_unready
 from hotupgrade_operator.release.ways.wrong_image import restored_in_hold
 
 MOST_FAILURES = 2
@@ -71,7 +75,7 @@ def lasting_problem(wanted: Wanted, memory: Memory, pod: AssessedPod, now: datet
 
 
 def replacements(
-    wanted: Wanted, memory: Memory, *, goes_back: bool, rolls: bool
+    wanted: Wanted, memory: Memory, now: datetime, *, goes_back: bool, rolls: bool
 ) -> list[ReplacePods]:
     """Chooses the failed pods to delete. With `goes_back`, new pods get the good version. With
     `rolls`, this plan ends the hold."""
@@ -92,11 +96,23 @@ def replacements(
             if p.is_down or p.is_stopping_first or started.includes(p.name) or p.name in restored
         )
         pods = [p for p in touched if wanted.delivery.rules.is_ordered and not _is_fresh(wanted, p)]
+        if sum(pod.is_ending or not pod.ready for pod in wanted.pods) > 1:
+            pods = [pod for pod in pods if not _may_still_serve(pod, now)]
     elif goes_back:
         pods = [pod for pod in pods if _keeps_failing(wanted, pod) and _may_be_deleted(wanted, pod)]
     else:
         pods = [pod for pod in pods if _needs_fresh_pod(wanted, memory, pod)]
     return [ReplacePods(tuple(pods))] if pods else []
+
+
+def may_still_serve(agent: AgentStatus | None, unready_since: str, now: datetime) -> bool:
+    """Returns whether an unready pod will probably be ready again without help. A kubelet that
+    restarts reports all its pods as unready, and their deletion would take a quorum down."""
+    if agent is None or agent.launcher is None or agent.recovery or agent.progress is None:
+        return False
+    stop, is_unreleased = agent.progress.stop_first, agent.progress.state in BEFORE_RELEASE
+    is_stopped = stop and (stop.gap_since or (is_unreleased and stop.permit.includes(Permit.STOP)))
+    return not is_stopped and is_briefly_unready(unready_since, now)
 
 
 def resumed(wanted: Wanted, memory: Memory, now: datetime) -> Memory:
@@ -120,6 +136,10 @@ def halted_template(wanted: Wanted, memory: Memory) -> str:
     """Returns status.haltedTemplate. It stays until an edit can reach the pods."""
     is_edited = _is_edited(wanted, memory)
     return memory.halted_template if is_edited else wanted.seen.workload.template_digest
+
+
+def _may_still_serve(pod: AssessedPod, now: datetime) -> bool:
+    return not pod.keeps_crashing and may_still_serve(pod.agent, pod.readiness_changed, now)
 
 
 def _may_be_down(wanted: Wanted, pod: AssessedPod) -> bool:

@@ -193,9 +193,13 @@ def _may_stop_out_of_turn(wanted: Wanted, memory: Memory, pod: AssessedPod, now:
     is_unproven = pod.committed_revision != stable_target(memory, pod).revision
     if wanted.delivery.rules.is_ordered:
         return is_unproven and is_before(pod.unready_since, memory.upgrade_started_at)
-    since = pod.readiness_changed
-    is_lasting = not since or seconds_since(since, now) >= BRIEFLY_UNREADY_SECONDS
+    is_lasting = not is_briefly_unready(pod.readiness_changed, now)
     return is_unproven or is_lasting or _has_permit(pod, Permit.WITHDRAW)
+
+
+def is_briefly_unready(since: str, now: datetime) -> bool:
+    """Takes the time, in RFC 3339, at which an unready pod's readiness last changed."""
+    return bool(since) and seconds_since(since, now) < BRIEFLY_UNREADY_SECONDS
 
 
 def _next_permit(pod: AssessedPod, available: Collection[str]) -> Permit:

@@ -4,28 +4,34 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
+from datetime import timedelta
 
 import msgspec
 import pytest
 
+from hotupgrade_api import clock
 from hotupgrade_api.agent_messages import AgentStatus, PodState, Progress, RollbackRequest
 from hotupgrade_api.launcher_messages import ProcessGeneration, ProcessState
-from hotupgrade_api.resource import ANNOTATION_INJECTED
-from hotupgrade_api.stop_first import Permit, StopProgress
+from hotupgrade_api.resource import ANNOTATION_INJECTED, LABEL_HELD
+from hotupgrade_api.stop_first import Permit, StartedVersion, StopProgress
 from hotupgrade_api.twin import ANNOTATION_CHANGES, ANNOTATION_TWIN, Role
-from hotupgrade_demo.api_server import ApiServer
+from hotupgrade_demo.api_server import ApiServer, failure
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.clients.agents.client import AgentUnreachable
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.controller.act.orphans import OrphanCleanup
+from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.objects.records.enlargement import ANNOTATION, Enlargement, enlarge
+from hotupgrade_operator.objects.records.hold import Hold, HoldRecord, HoldState, metadata_patch
 from tests.functional.operator.operator_parts import embedded_api, until
 from tests.worlds.resized_world import container
 from tests.worlds.twin_world import launchers
 from tests.worlds.world import NOW, pod
 
 NEW = "0123456789abcdef"
+PODS = ["web-0", "web-1"]
+LABELS = {"hotupgrade.io/name": "web"}
 TWIN_NOTES = {
     ANNOTATION_INJECTED: '{"container":"web","twin":"web-twin"}',
     ANNOTATION_TWIN: f'{{"revision":"{NEW}","upgrade":"i"}}',
@@ -186,3 +192,75 @@ async def test_app_in_the_twin_gets_its_image_and_then_its_cpu_back() -> None:
         assert await cleanup.clean_up("app", "web") is True
         assert await cleanup.clean_up("app", "web") is None
         assert containers() == [("web:2@sha256:2", "100m"), ("web:1", "0m")]
+
+
+def stateful_set():
+    """Both pods have started the held image."""
+    record = HoldRecord(container="web", image="web:2", good_image="web:1", rest="")
+    hold = Hold(HoldState.NEW, record, started=StartedVersion(revision=NEW, pods=PODS))
+    metadata = metadata_patch("web", hold)
+    metadata["annotations"] = {k: v for k, v in metadata["annotations"].items() if v}
+    template = {"metadata": {}, "spec": {"containers": [{"name": "web", "image": "web:2"}]}}
+    spec = {"selector": {"matchLabels": LABELS}, "template": template}
+    return {"metadata": {"name": "web", **metadata}, "spec": spec}
+
+
+def upgraded_pod(owner, number, unready_for):
+    since = format_time(clock.now() - timedelta(seconds=unready_for or 0))
+    ready = {"type": "Ready", "status": str(unready_for is None), "lastTransitionTime": since}
+    reference = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "web", "uid": owner}
+    return {
+        "metadata": {
+            "name": PODS[number],
+            "labels": {**LABELS, "hotupgrade.io/revision": NEW},
+            "annotations": {ANNOTATION_INJECTED: '{"container":"web","image":"web:1"}'},
+            "ownerReferences": [{**reference, "controller": True}],
+        },
+        "spec": {"initContainers": [{"name": "hotupgrade-agent"}], "containers": [{"name": "web"}]},
+        "status": {"podIP": f"10.0.0.{number}", "phase": "Running", "conditions": [ready]},
+    }
+
+
+@asynccontextmanager
+async def ended(unready_for=None, answer=None, policy=None):
+    """Returns the API server after the end of the hold. answer: of each agent."""
+    async with embedded_api(policy) as (server, api):
+        await server.put(kind_of("statefulsets"), "app", stateful_set())
+        owner = server.get("statefulsets", "app", "web")["metadata"]["uid"]
+        for number in range(len(PODS)):
+            await server.put(kind_of("pods"), "app", upgraded_pod(owner, number, unready_for))
+        pods = PodCache(api)
+        watch = asyncio.create_task(pods.run())
+        await until(pods.synced.is_set)
+        agents = Agents({f"10.0.0.{number}:9440": answer for number in range(len(PODS))})
+        cleanup = OrphanCleanup(Cluster(api, follows_images=True), agents, pods)
+        await cleanup.end_hold(("app", "web"), "StatefulSet", "web")
+        watch.cancel()
+        await asyncio.gather(watch, return_exceptions=True)
+        assert LABEL_HELD not in server.get("statefulsets", "app", "web")["metadata"]["labels"]
+        yield server
+
+
+@pytest.mark.parametrize(
+    ("unready_for", "responds", "kept"), [(0, True, PODS), (60, True, []), (0, False, [])]
+)
+async def test_pods_stay_if_a_restarted_kubelet_has_just_reported_them_as_unready(
+    unready_for, responds, kept
+):
+    async with ended(unready_for, says(PodState.COMMITTED) if responds else None) as server:
+        assert [name for name in PODS if server.get("pods", "app", name)] == kept
+
+
+@pytest.mark.parametrize("may_roll", [True, False])
+async def test_hold_ends_although_a_policy_refuses_to_mark_the_pods(may_roll, caplog):
+    async def policy(request, handler):
+        if request.method == "PATCH":
+            is_pod = request.match_info["plural"] == "pods"
+            if is_pod or (not may_roll and "template" in (await request.json())["spec"]):
+                return failure(403, "Forbidden", "a policy denied the request")
+        return await handler(request)
+
+    async with ended(policy=policy) as server:
+        template = server.get("statefulsets", "app", "web")["spec"]["template"]
+        assert bool(template["metadata"].get("annotations")) == may_roll
+        assert ("cannot roll StatefulSet app/web" in caplog.text) != may_roll

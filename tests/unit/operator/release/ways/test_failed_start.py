@@ -153,6 +153,20 @@ def test_edit_replaces_a_silent_pod_first_if_it_may_be_down_beside_another(
     assert (w.created_pods, w.releases) == (deleted, [False])
 
 
+@pytest.mark.parametrize(("seconds", "deleted"), [(0, 1), (20, 3)])
+def test_edit_keeps_the_pods_that_a_restarted_kubelet_has_just_reported_as_unready(
+    seconds, deleted
+):
+    """The last pod is down in any case."""
+    w = starting(3)
+    for pod in w.seen.pods:
+        w.put(replace(pod, ready=False, readiness_changed=format_time(w.now)))
+    w.wait(seconds)
+    w.change_hold(is_edited=True)
+    w.reconcile()
+    assert (w.created_pods, w.releases) == (deleted, [False])
+
+
 @pytest.mark.parametrize("image", ["app:1", "app:3"])
 @pytest.mark.parametrize("pods", [1, 2])
 def test_undo_or_another_image_replaces_the_broken_pod(image, pods):
