@@ -37,6 +37,11 @@ POSTGRESQL = replace(
     liveness_probe=PROBE | {"initialDelaySeconds": 30},
     stop_signal="SIGTERM",  # PostgreSQL then waits for its sessions
 )
+TUNED = replace(
+    POSTGRESQL,
+    probe=PROBE | {"periodSeconds": 1},
+    stop_signal="SIGINT",  # PostgreSQL then ends its sessions
+)
 PER_SECOND, RELEASES = 40, 3
 PICTURE = Path(__file__).resolve().parents[1] / "docs/images/release.svg"
 TITLE = "A release of one PostgreSQL pod, with the usual probes of a chart and {} connection pools"
@@ -101,6 +106,7 @@ WAYS = (
         is_slow=True,
         drawn_as="Without hotupgrade: the pod is replaced",
     ),
+    Way("replaced pod, well tuned", TUNED, deploy),
 )
 
 
