@@ -163,6 +163,10 @@ func (s *session) follow(piece []byte, now time.Time) {
 func (s *session) noteResponse(f frame, now time.Time) {
 	if f.kind == frameHeaders && s.saw(f.stream) {
 		s.client.sure, s.server.sure = true, true
+	} else if f.kind == frameHeaders && f.stream > s.last && !s.confirmed() {
+		// A request was missed. The connection may have been taken within a frame, whose rest can look like the start of a long
+		// one. The scanner would wait for its end, and the client would stay with this version.
+		s.client = frameScanner{}
 	}
 	_, isOpen := s.open[f.stream]
 	switch isResponse := f.kind == frameHeaders || f.kind == frameData; {

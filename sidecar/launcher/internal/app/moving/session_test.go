@@ -26,6 +26,7 @@ func TestMomentOfGoAway(t *testing.T) {
 	unread := []turn{answered(0, 5), {70, "", "", ping}}
 	unfinished, continued := frameOf(frameHeaders, 1, 5, "\x88"), frameOf(frameContinuation, 4, 5, "")
 	extension := frameOf(0x10, 0, 0, pingAnswer[:12])
+	grpcMessage := "\x00\x00\x00\x00\x01x"
 	for name, turns := range map[string][]turn{
 		"pause":        append([]turn{answered(0, 5)}, pause...),
 		"from start":   append([]turn{{0, preface + request(1), head(1) + tail(1), head(1) + tail(1)}}, pause...),
@@ -35,6 +36,9 @@ func TestMomentOfGoAway(t *testing.T) {
 		"header block": append([]turn{{0, request(5), unfinished, unfinished}, {100, "", "", ""}, {0, "", continued, continued + ping}}, pause[1:]...),
 		"split answer": slices.Concat(unread, []turn{{0, extension + pingAnswer[:2], "", ""}, {0, pingAnswer[2:], "", ""}}, pause[2:]),
 		"crossed PING": slices.Concat(unread, []turn{answered(1, 7), {100, pingAnswer, "", ""}}, pause),
+		// The message and the next header look like a short DATA frame and the start of a long one.
+		"from within a frame": append([]turn{{0, grpcMessage + frameOf(frameHeaders, 4, 7, "\x82"), tail(5) + head(7) + tail(7), tail(5) + head(7) + tail(7)},
+			answered(300, 9)}, pause...),
 		"does not read": append(unread, turn{300, request(7) + request(9) + pingAnswer, head(7) + tail(7) + head(9) + tail(9), head(7) + tail(7) + head(9)},
 			turn{70, "", "", tail(9) + goAway}),
 		"request is near": {answered(0, 1), answered(30, 3), {4, "", "", ping}, {1, pingAnswer, "", ""}, {4, "", "", ping}, {19, pingAnswer, "", ""}, {70, "", "", goAway}},
