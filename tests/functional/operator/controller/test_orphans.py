@@ -72,13 +72,23 @@ def says(state: PodState | None) -> AgentStatus:
 
 
 @asynccontextmanager
+async def watched_pods(api):
+    pods = PodCache(api)
+    watch = asyncio.create_task(pods.run())
+    await until(pods.synced.is_set)
+    yield pods
+    watch.cancel()
+    await asyncio.gather(watch, return_exceptions=True)
+
+
+@asynccontextmanager
 async def released(
     note: Enlargement | None = None, *, twin: bool = False, **said: AgentStatus | None
 ) -> AsyncIterator[tuple[OrphanCleanup, Agents, ApiServer]]:
     """Pods of these names, whose label says that they run the new revision. note: what was added to
     their memory. twin: each has one with the new image, and half of the CPU."""
     async with embedded_api() as (server, api):
-        agents, pods = Agents({}), PodCache(api)
+        agents = Agents({})
         for number, (name, answer) in enumerate(said.items(), 1):
             agents.said[f"10.0.0.{number}:9440"] = answer
             labels = {"hotupgrade.io/name": "web", "hotupgrade.io/revision": NEW}
@@ -98,11 +108,8 @@ async def released(
                 half = {"image": "web:1", "resources": {"requests": {"cpu": "50m"}}}
                 body["spec"]["containers"] = [{"name": n, **half} for n in ("web", "web-twin")]
             await server.put(kind_of("pods"), "app", body)
-        watch = asyncio.create_task(pods.run())
-        await until(pods.synced.is_set)
-        yield OrphanCleanup(Cluster(api, resizes_pods=True), agents, pods), agents, server
-        watch.cancel()
-        await asyncio.gather(watch, return_exceptions=True)
+        async with watched_pods(api) as pods:
+            yield OrphanCleanup(Cluster(api, resizes_pods=True), agents, pods), agents, server
 
 
 def label(server: ApiServer, name: str) -> str:
@@ -229,14 +236,10 @@ async def ended(unready_for=None, answer=None, policy=None):
         owner = server.get("statefulsets", "app", "web")["metadata"]["uid"]
         for number in range(len(PODS)):
             await server.put(kind_of("pods"), "app", upgraded_pod(owner, number, unready_for))
-        pods = PodCache(api)
-        watch = asyncio.create_task(pods.run())
-        await until(pods.synced.is_set)
         agents = Agents({f"10.0.0.{number}:9440": answer for number in range(len(PODS))})
-        cleanup = OrphanCleanup(Cluster(api, follows_images=True), agents, pods)
-        await cleanup.end_hold(("app", "web"), "StatefulSet", "web")
-        watch.cancel()
-        await asyncio.gather(watch, return_exceptions=True)
+        async with watched_pods(api) as pods:
+            cleanup = OrphanCleanup(Cluster(api, follows_images=True), agents, pods)
+            await cleanup.end_hold(("app", "web"), "StatefulSet", "web")
         assert LABEL_HELD not in server.get("statefulsets", "app", "web")["metadata"]["labels"]
         yield server
 
