@@ -79,11 +79,14 @@ class OrphanCleanup:
         ends. Without the HotUpgrade, nothing runs their failed init container again, and a
         StatefulSet replaces no pod while one is not ready. The hold is stale if another image has
         come since the HotUpgrade was deleted. Raises ApiError."""
-        unready = [pod for pod in self._pods.pods_of(*hot_upgrade) if not pod.ready]
+        pods = self._pods.pods_of(*hot_upgrade)
+        unready = [pod for pod in pods if not pod.ready]
         workload = await rollout.read(hot_upgrade[0], stateful_set) if unready else None
         if workload is None:
             return
         hold, template = read_hold(workload), workload["spec"]["template"]
+        # A terminating pod may still be reported as ready, but it is about to stop serving.
+        unavailable = [pod for pod in pods if pod.metadata.deletion_timestamp or not pod.ready]
         stopped = {
             pod.metadata.name: pod.metadata.uid
             for pod in unready
@@ -91,7 +94,7 @@ class OrphanCleanup:
             if not pod.is_being_restored  # its successor would start on half of the files
             for record in [read_record(pod.metadata.annotations.injected)]
             if record.image != image_of(template, record.container)
-            if len(unready) == 1 or not await self._may_still_serve(pod)
+            if len(unavailable) == 1 or not await self._may_still_serve(pod)
         }
         try:
             await rollout.replace_pods(hot_upgrade[0], stateful_set, hold, stopped)

@@ -229,13 +229,17 @@ def upgraded_pod(owner, number, unready_for):
 
 
 @asynccontextmanager
-async def ended(unready_for=None, answer=None, policy=None):
-    """Returns the API server after the end of the hold. answer: of each agent."""
+async def ended(unready_for=None, answer=None, policy=None, terminating=None):
+    """Returns the API server after the end of the hold. `answer` is that of each agent.
+    `terminating` is the number of a pod that is being deleted, and is still ready."""
     async with embedded_api(policy) as (server, api):
         await server.put(kind_of("statefulsets"), "app", stateful_set())
         owner = server.get("statefulsets", "app", "web")["metadata"]["uid"]
         for number in range(len(PODS)):
-            await server.put(kind_of("pods"), "app", upgraded_pod(owner, number, unready_for))
+            made = upgraded_pod(owner, number, None if number == terminating else unready_for)
+            if number == terminating:
+                made["metadata"]["deletionTimestamp"] = format_time(clock.now())
+            await server.put(kind_of("pods"), "app", made)
         agents = Agents({f"10.0.0.{number}:9440": answer for number in range(len(PODS))})
         async with watched_pods(api) as pods:
             cleanup = OrphanCleanup(Cluster(api, follows_images=True), agents, pods)
@@ -252,6 +256,12 @@ async def test_pods_stay_if_a_restarted_kubelet_has_just_reported_them_as_unread
 ):
     async with ended(unready_for, says(PodState.COMMITTED) if responds else None) as server:
         assert [name for name in PODS if server.get("pods", "app", name)] == kept
+
+
+@pytest.mark.parametrize(("unready_for", "stays"), [(0, True), (60, False)])
+async def test_briefly_unready_pod_stays_while_another_is_terminating(unready_for, stays):
+    async with ended(unready_for, says(PodState.COMMITTED), terminating=1) as server:
+        assert bool(server.get("pods", "app", PODS[0])) == stays
 
 
 @pytest.mark.parametrize("may_roll", [True, False])
