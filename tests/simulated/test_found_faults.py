@@ -506,3 +506,14 @@ def test_pipeline_waits_for_a_crashing_pod_that_is_about_to_be_replaced():
     assert not played.faults
     assert "PodsNotReplaced" in played.log
     assert "exit status 1" not in played.log
+
+
+@pytest.mark.long
+def test_release_has_the_time_to_upgrade_each_pod_and_then_to_replace_it():
+    story = Story.parse(
+        "StatefulSet 4 migration Image quota steps: slow set +0.6 kill-agent +0 scale-to-zero"
+        " / 4372 refuse-revisions 1"
+    )
+    played = simulate(story).played
+    assert not played.faults
+    assert "exit status 1" not in played.log

@@ -36,7 +36,7 @@ from tests.stories.observations import (
 )
 from tests.stories.restore import has_failed_to_boot, restore, unprepared_pods
 from tests.stories.stage import Site, Stage
-from tests.stories.story import Event, Flaw, Kind, Moment, Release, Story, Trait
+from tests.stories.story import Event, Flaw, Kind, Mishap, Moment, Release, Story, Trait
 
 T = TypeVar("T")
 
@@ -478,7 +478,10 @@ class Player:
 
     def _patience(self) -> float:
         is_very_slow = any(each.flaw is Flaw.VERY_SLOW for each in self._story.releases)
-        return self._stage.patience + VERY_SLOW_SECONDS * is_very_slow * max(self.goal.pods, 1)
+        seconds = self._stage.patience + VERY_SLOW_SECONDS * is_very_slow * max(self.goal.pods, 1)
+        # With this policy, each pod is upgraded first, and its controller then replaces it.
+        is_done_twice = any(each is Mishap.REFUSE_REVISIONS for each, _ in self._story.mishaps)
+        return 2 * seconds if is_done_twice else seconds
 
     def _note(self, text: str) -> None:
         self.notes.append((self._stage.now(), text))
