@@ -488,6 +488,10 @@ FOUND = (
         "StatefulSet 3 database Image: slow serving +4 kill-kubelet +1 edit / 1902 miss-webhook 40"
         " miss-webhook 40 stale-watches 24",
     ),
+    found(
+        "release-with-a-migration-overtakes-the-end-of-a-hold",
+        "StatefulSet 1 migration Image quota webhook: good serving +2 release / 4758 slow-agents 7",
+    ),
 )
 
 

@@ -156,6 +156,12 @@ class HoldRecord(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True
         former = self.former_labels
         return {key: labels.get(key) for key in former if labels.get(key) != former[key]}
 
+    def with_good_labels_and_init(self, template: Object) -> Object:
+        """Undoes what has changed together with the app's image in this template."""
+        following = with_image(template["spec"], image_of(template, self.container))
+        names = {*following}.intersection(self.init_containers)
+        return with_init_image(with_labels(template, self.former_labels), names, self.good_image)
+
     def with_good_rest(self, template: Object) -> Object:
         """Undoes every change that a hot upgrade brings, except for the app's image."""
         good, template = self.good_settings, with_labels(template, self.former_labels)
@@ -261,14 +267,20 @@ def brought_templates(workload: Object) -> list[Object]:
 
 
 def gets_template(of_pods: Object, workload: Object, container: str) -> bool:
-    """Returns whether a hot upgrade gives pods of this template the workload's template. They may
-    have the version labels of any image whose rollout was held in between."""
+    """Returns whether a hot upgrade gives pods of this template the workload's template.
+
+    It may be the template of any image whose rollout was held in between, with that image's version
+    labels and init containers. Pods get it if the next release comes just as the hold is ending.
+    """
     hold = hold_record(workload)
-    former = hold.former_labels if hold else {}
-    own, brought = with_labels(of_pods, former), brought_templates(workload)
+
+    def comparable(template: Object) -> Object:
+        return plain_template(hold.with_good_labels_and_init(template) if hold else template)
+
+    own = comparable(of_pods)
     return any(
-        differ_only_in_image(plain_template(own), plain_template(with_labels(e, former)), container)
-        for e in brought
+        differ_only_in_image(own, comparable(each), container)
+        for each in brought_templates(workload)
     )
 
 

@@ -75,6 +75,15 @@ def test_a_release_is_held_through_the_next_one_and_an_undo():
         assert new["spec"] == first["spec"]["template"]["spec"]
 
 
+@pytest.mark.parametrize(("init_image", "is_kept"), [("app:2", True), ("tools:2", False)])
+def test_pods_are_kept_if_a_release_overtakes_the_end_of_a_hold(init_image, is_kept):
+    """Their ReplicaSet has already got the template of the overtaken release."""
+    held = changed(changed(release("app:1"), release("app:2")), release("app:3"))
+    active = replica_set("a", "app:2", 3)
+    active["spec"]["template"]["spec"] = release("app:2", init_image)["spec"]["template"]["spec"]
+    assert can_keep_pods(held, [active], "web") == is_kept
+
+
 def test_one_that_keeps_its_image_does_not_run_again():
     held = changed(release("app:1"), release("app:2", "app:1"))
     assert hold_record(held).init_containers == []
