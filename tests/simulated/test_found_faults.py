@@ -492,6 +492,14 @@ FOUND = (
         "release-with-a-migration-overtakes-the-end-of-a-hold",
         "StatefulSet 1 migration Image quota webhook: good serving +2 release / 4758 slow-agents 7",
     ),
+    found(
+        "edit-overtakes-the-end-of-a-hold",
+        "StatefulSet 1 database Path restarts: good done +1 edit +4.5 edit / 5",
+    ),
+    found(
+        "edit-overtakes-the-end-of-the-hold-of-a-deployment",
+        "Deployment 1 stateless Path restarts: good done +1 edit +2.8 edit / 5",
+    ),
 )
 
 

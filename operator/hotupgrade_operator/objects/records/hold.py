@@ -269,12 +269,16 @@ def brought_templates(workload: Object) -> list[Object]:
 def gets_template(of_pods: Object, workload: Object, container: str) -> bool:
     """Returns whether a hot upgrade gives pods of this template the workload's template.
 
-    It may be the template of any image whose rollout was held in between, with that image's version
-    labels and init containers. Pods get it if the next release comes just as the hold is ending.
+    It may be the template of any release that was held in between, with that release's version
+    labels, init containers and settings. Pods get it if the next release comes just as the hold is
+    ending. Other settings count only if a restart replaces them. After an undo, a pod that was
+    created with the undone values may have had no restart.
     """
     hold = hold_record(workload)
+    settings = hold.new_settings(workload["spec"]["template"]) if hold else None
 
     def comparable(template: Object) -> Object:
+        template = with_settings(template, container, settings) if settings else template
         return plain_template(hold.with_good_labels_and_init(template) if hold else template)
 
     own = comparable(of_pods)

@@ -98,6 +98,23 @@ def stored(before, after):
     return hold(before, after, "web", "web", also=AlsoHeld([RestartOn.POD_TEMPLATE]))
 
 
+@pytest.mark.parametrize(
+    ("of_pods", "last", "is_kept"),
+    [
+        (release(LEVEL="debug"), release(LEVEL="trace"), True),
+        (release(LEVEL="debug", MORE="1"), release(LEVEL="trace"), False),
+        (release(LEVEL="debug"), release(), False),  # an undo may come without a restart
+    ],
+)
+def test_pods_are_kept_if_an_edit_overtakes_the_end_of_a_hold(of_pods, last, is_kept):
+    """Their ReplicaSet has already got the template of the overtaken edit."""
+    held = stored(stored(release(), release(LEVEL="debug")), copy.deepcopy(last))
+    active = replica_set("a", "web:1", 3)
+    active["spec"]["template"]["spec"] = of_pods["spec"]["template"]["spec"]
+    assert hold_record(held).good_settings
+    assert can_keep_pods(held, [active], "web") == is_kept
+
+
 HELD = {
     "a value": release(LEVEL="debug"),
     "an empty value": release(LEVEL=""),
