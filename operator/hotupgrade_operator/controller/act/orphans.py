@@ -19,14 +19,14 @@ from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.held_rollout import HeldRollout
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
-from hotupgrade_operator.objects.kube.pod_status import readiness_changed
+from hotupgrade_operator.controller.observe.pod_observer import observe_once
 from hotupgrade_operator.objects.pod import Pod
 from hotupgrade_operator.objects.records.hold import may_be_in_restore, read_hold, read_started
 from hotupgrade_operator.objects.records.injection_record import read_record
 from hotupgrade_operator.objects.template_image import image_of
 from hotupgrade_operator.objects.twin_pod import read_twin_pod
 from hotupgrade_operator.release.model.memory_headroom import live_processes
-from hotupgrade_operator.release.ways.failed_start import may_still_serve
+from hotupgrade_operator.release.ways.failed_start import safe_to_delete
 from hotupgrade_operator.release.ways.keeper import way_back
 from hotupgrade_operator.release.ways.stop_first import BEFORE_START
 from hotupgrade_operator.release.ways.twin import cpu_to_give_back, return_change
@@ -80,37 +80,27 @@ class OrphanCleanup:
         StatefulSet replaces no pod while one is not ready. The hold is stale if another image has
         come since the HotUpgrade was deleted. Raises ApiError."""
         pods = self._pods.pods_of(*hot_upgrade)
-        unready = [pod for pod in pods if not pod.ready]
-        workload = await rollout.read(hot_upgrade[0], stateful_set) if unready else None
+        are_ready = all(pod.ready for pod in pods)
+        workload = None if are_ready else await rollout.read(hot_upgrade[0], stateful_set)
         if workload is None:
             return
         hold, template = read_hold(workload), workload["spec"]["template"]
-        # A terminating pod may still be reported as ready, but it is about to stop serving.
-        unavailable = [pod for pod in pods if pod.metadata.deletion_timestamp or not pod.ready]
-        stopped = {
-            pod.metadata.name: pod.metadata.uid
-            for pod in unready
-            if pod.metadata.name in read_started(workload).pods and _has_agent(pod)
+        seen = await observe_once(pods, self._agents)
+        started = read_started(workload).pods
+        unready = (
+            pod
+            for pod in seen
+            if pod.name in started and pod.injected and not (pod.ready or pod.terminating)
             if not pod.is_being_restored  # its successor would start on half of the files
-            for record in [read_record(pod.metadata.annotations.injected)]
-            if record.image != image_of(template, record.container)
-            if len(unavailable) == 1 or not await self._may_still_serve(pod)
-        }
+            if pod.first_image != image_of(template, pod.record.container)
+        )
+        stopped = {pod.name: pod.uid for pod in safe_to_delete(unready, seen, clock.now())}
         try:
             await rollout.replace_pods(hot_upgrade[0], stateful_set, hold, stopped)
         except ApiError as error:
             if not error.refused:
                 raise
             log.warning("cannot replace the stopped pods of %s/%s: %s", *hot_upgrade, error)
-
-    async def _may_still_serve(self, pod: Pod) -> bool:
-        if pod.crashing or not pod.started:
-            return False
-        try:
-            agent = await self._agents.status(pod.agent_address, pod.metadata.uid)
-        except (AgentUnreachable, AgentRefused):
-            return False
-        return may_still_serve(agent, readiness_changed(pod.status.conditions), clock.now())
 
     async def clean_up(self, namespace: str, name: str) -> bool | None:
         """Returns whether a pod is still changing, or None if every pod is clean."""

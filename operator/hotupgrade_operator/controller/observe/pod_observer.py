@@ -5,6 +5,7 @@ from, and used again.
 """
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import lru_cache
 
@@ -12,9 +13,15 @@ import msgspec
 
 from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
+from hotupgrade_operator.clients.agents.client import AgentRefused, Agents, AgentUnreachable
 from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
-from hotupgrade_operator.controller.observe.agent_poller import NOT_CALLED, AgentPoller, Answer
+from hotupgrade_operator.controller.observe.agent_poller import (
+    MAX_CONCURRENT,
+    NOT_CALLED,
+    AgentPoller,
+    Answer,
+)
 from hotupgrade_operator.objects.kube.pod_status import (
     has_outdated_gate,
     is_node_lost,
@@ -26,10 +33,12 @@ from hotupgrade_operator.objects.pod import Pod
 from hotupgrade_operator.objects.records.injection_record import read_record
 from hotupgrade_operator.objects.twin_pod import read_twin_pod
 from hotupgrade_operator.release.model.observation import PodObservation
+from hotupgrade_operator.runtime.tasks import for_each
 
 # What came of the operator's last changes of a pod: the error of an image's container, why it
 # cannot be resized, whether it has just been, and why an image cannot be changed.
 _Writes = tuple[ApiError | None, str, bool, str]
+_NO_WRITES: _Writes = (None, "", False, "")
 _shared_record = lru_cache(maxsize=16)(read_record)  # thousands of pods have the same
 
 
@@ -65,7 +74,7 @@ class PodObserver:
         called = []
         for each in self._pods.values():
             seen = each.without_agent
-            if seen.injected and seen.started and not (seen.terminating or seen.node_is_lost):
+            if _has_agent_to_call(seen):
                 called.append(each.pod)
                 resized = seen.enlargement or seen.resizing
                 if resized and not self.agents.watcher.watches(seen.uid):
@@ -87,6 +96,25 @@ class PodObserver:
         if before is not None and before.pod is pod and before.writes == writes:
             return before
         return _Observed(pod, writes, pod.agent_address, _without_agent(pod, writes))
+
+
+async def observe_once(pods: Sequence[Pod], agents: Agents) -> list[PodObservation]:
+    """Observes the pods of a deleted HotUpgrade, which has no PodObserver any more."""
+    seen = {pod.metadata.uid: _without_agent(pod, _NO_WRITES) for pod in pods}
+
+    async def call(pod: Pod) -> None:
+        uid = pod.metadata.uid
+        with suppress(AgentUnreachable, AgentRefused):
+            agent = await agents.status(pod.agent_address, uid)
+            seen[uid] = msgspec.structs.replace(seen[uid], agent=agent)
+
+    called = [pod for pod in pods if _has_agent_to_call(seen[pod.metadata.uid])]
+    await for_each(called, call, MAX_CONCURRENT)
+    return list(seen.values())
+
+
+def _has_agent_to_call(seen: PodObservation) -> bool:
+    return seen.injected and seen.started and not (seen.terminating or seen.node_is_lost)
 
 
 def _with_agent(each: _Observed, answer: Answer) -> PodObservation:

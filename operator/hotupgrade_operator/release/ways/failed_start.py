@@ -17,11 +17,12 @@ The kubelet goes on trying. Whenever the version becomes healthy, the release go
 with HotOnly, and outside a hold: the operator may not delete it then.
 """
 
+from collections.abc import Iterable
 from datetime import datetime
+from typing import TypeVar
 
 from msgspec.structs import replace
 
-from hotupgrade_api.agent_messages import AgentStatus
 from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import HistoryEntry
@@ -35,12 +36,14 @@ from hotupgrade_operator.release.model.actions import ReplacePods
 from hotupgrade_operator.release.model.condition import DECIDED
 from hotupgrade_operator.release.model.history import without_rejection
 from hotupgrade_operator.release.model.memory import Memory
-from hotupgrade_operator.release.model.observation import BEFORE_RELEASE
+from hotupgrade_operator.release.model.observation import PodObservation
 from hotupgrade_operator.release.model.origin import is_other_release
 from hotupgrade_operator.release.model.revisions import entry
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
 from hotupgrade_operator.release.ways.stop_first import is_briefly_unready
 from hotupgrade_operator.release.ways.wrong_image import restored_in_hold
+
+AnyPod = TypeVar("AnyPod", bound=PodObservation)
 
 MOST_FAILURES = 2
 PATIENCE_SECONDS = 30.0  # the kubelet starts a container four times meanwhile
@@ -96,8 +99,7 @@ def replacements(
             if p.is_down or p.is_stopping_first or started.includes(p.name) or p.name in restored
         )
         pods = [p for p in touched if wanted.delivery.rules.is_ordered and not _is_fresh(wanted, p)]
-        if sum(pod.is_ending or not pod.ready for pod in wanted.pods) > 1:
-            pods = [pod for pod in pods if not _may_still_serve(pod, now)]
+        pods = safe_to_delete(pods, wanted.pods, now)
     elif goes_back:
         pods = [pod for pod in pods if _keeps_failing(wanted, pod) and _may_be_deleted(wanted, pod)]
     else:
@@ -105,14 +107,16 @@ def replacements(
     return [ReplacePods(tuple(pods))] if pods else []
 
 
-def may_still_serve(agent: AgentStatus | None, unready_since: str, now: datetime) -> bool:
-    """Returns whether an unready pod will probably be ready again without help. A kubelet that
-    restarts reports all its pods as unready, and their deletion would take a quorum down."""
-    if agent is None or agent.launcher is None or agent.recovery or agent.progress is None:
-        return False
-    stop, is_unreleased = agent.progress.stop_first, agent.progress.state in BEFORE_RELEASE
-    is_stopped = stop and (stop.gap_since or (is_unreleased and stop.permit.includes(Permit.STOP)))
-    return not is_stopped and is_briefly_unready(unready_since, now)
+def safe_to_delete(
+    unready: Iterable[AnyPod], every: Iterable[PodObservation], now: datetime
+) -> list[AnyPod]:
+    """Chooses among the unready pods that would keep a StatefulSet from rolling after its hold.
+
+    A kubelet that restarts reports all its pods as unready, and their deletion would take a quorum
+    down. So if several pods are unavailable, those stay that may still serve.
+    """
+    are_several = sum(pod.is_ending or not pod.ready for pod in every) > 1
+    return [pod for pod in unready if not (are_several and _may_still_serve(pod, now))]
 
 
 def resumed(wanted: Wanted, memory: Memory, now: datetime) -> Memory:
@@ -138,8 +142,12 @@ def halted_template(wanted: Wanted, memory: Memory) -> str:
     return memory.halted_template if is_edited else wanted.seen.workload.template_digest
 
 
-def _may_still_serve(pod: AssessedPod, now: datetime) -> bool:
-    return not pod.keeps_crashing and may_still_serve(pod.agent, pod.readiness_changed, now)
+def _may_still_serve(pod: PodObservation, now: datetime) -> bool:
+    """Returns whether an unready pod will probably be ready again without help."""
+    if pod.keeps_crashing or not pod.responds or pod.recovery or pod.progress is None:
+        return False
+    may_stop = pod.is_stopping_first and pod.stop and pod.stop.permit.includes(Permit.STOP)
+    return not (pod.is_down or may_stop) and is_briefly_unready(pod, now)
 
 
 def _may_be_down(wanted: Wanted, pod: AssessedPod) -> bool:

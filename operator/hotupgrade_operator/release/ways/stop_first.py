@@ -36,6 +36,7 @@ from hotupgrade_operator.release.model.actions import (
     SetPermit,
 )
 from hotupgrade_operator.release.model.memory import Memory
+from hotupgrade_operator.release.model.observation import PodObservation
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.stability import starts_soon
 from hotupgrade_operator.release.model.standing import Standing, Standings
@@ -193,12 +194,13 @@ def _may_stop_out_of_turn(wanted: Wanted, memory: Memory, pod: AssessedPod, now:
     is_unproven = pod.committed_revision != stable_target(memory, pod).revision
     if wanted.delivery.rules.is_ordered:
         return is_unproven and is_before(pod.unready_since, memory.upgrade_started_at)
-    is_lasting = not is_briefly_unready(pod.readiness_changed, now)
+    is_lasting = not is_briefly_unready(pod, now)
     return is_unproven or is_lasting or _has_permit(pod, Permit.WITHDRAW)
 
 
-def is_briefly_unready(since: str, now: datetime) -> bool:
-    """Takes the time, in RFC 3339, at which an unready pod's readiness last changed."""
+def is_briefly_unready(pod: PodObservation, now: datetime) -> bool:
+    """Takes a pod that is not ready."""
+    since = pod.readiness_changed
     return bool(since) and seconds_since(since, now) < BRIEFLY_UNREADY_SECONDS
 
 

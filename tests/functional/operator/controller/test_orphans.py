@@ -229,18 +229,21 @@ def upgraded_pod(owner, number, unready_for):
 
 
 @asynccontextmanager
-async def ended(unready_for=None, answer=None, policy=None, terminating=None):
+async def ended(unready_for=None, answer=None, policy=None, ending=""):
     """Returns the API server after the end of the hold. `answer` is that of each agent.
-    `terminating` is the number of a pod that is being deleted, and is still ready."""
+    With `ending`, the last pod is still ready, but it is "deleted" or its launcher "stops"."""
     async with embedded_api(policy) as (server, api):
         await server.put(kind_of("statefulsets"), "app", stateful_set())
         owner = server.get("statefulsets", "app", "web")["metadata"]["uid"]
-        for number in range(len(PODS)):
-            made = upgraded_pod(owner, number, None if number == terminating else unready_for)
-            if number == terminating:
-                made["metadata"]["deletionTimestamp"] = format_time(clock.now())
-            await server.put(kind_of("pods"), "app", made)
+        last = upgraded_pod(owner, 1, None if ending else unready_for)
         agents = Agents({f"10.0.0.{number}:9440": answer for number in range(len(PODS))})
+        if ending == "deleted":
+            last["metadata"]["deletionTimestamp"] = format_time(clock.now())
+        elif ending == "stops":
+            launcher = msgspec.structs.replace(answer.launcher, stopping=True)
+            agents.said["10.0.0.1:9440"] = msgspec.structs.replace(answer, launcher=launcher)
+        for made in upgraded_pod(owner, 0, unready_for), last:
+            await server.put(kind_of("pods"), "app", made)
         async with watched_pods(api) as pods:
             cleanup = OrphanCleanup(Cluster(api, follows_images=True), agents, pods)
             await cleanup.end_hold(("app", "web"), "StatefulSet", "web")
@@ -258,9 +261,10 @@ async def test_pods_stay_if_a_restarted_kubelet_has_just_reported_them_as_unread
         assert [name for name in PODS if server.get("pods", "app", name)] == kept
 
 
+@pytest.mark.parametrize("ending", ["deleted", "stops"])
 @pytest.mark.parametrize(("unready_for", "stays"), [(0, True), (60, False)])
-async def test_briefly_unready_pod_stays_while_another_is_terminating(unready_for, stays):
-    async with ended(unready_for, says(PodState.COMMITTED), terminating=1) as server:
+async def test_briefly_unready_pod_stays_while_another_is_ending(unready_for, stays, ending):
+    async with ended(unready_for, says(PodState.COMMITTED), ending=ending) as server:
         assert bool(server.get("pods", "app", PODS[0])) == stays
 
 
