@@ -7,6 +7,7 @@ failed, a recovery asks for new containers.
 import asyncio
 import fcntl
 import os
+from collections.abc import Collection
 from contextlib import suppress
 
 import msgspec
@@ -79,6 +80,21 @@ class InitSteps:
         """False if init containers have written volumes for another one, or have not finished."""
         return self._store.prepared() in (None, program_of(revision))
 
+    def note_run_by_kubelet(self, journal: Journal) -> Fact | None:
+        """Call it before a rollback in a pod whose spec has the new image. If the pod has lost its
+        sandbox, the kubelet has run the new init containers without the agent."""
+        runs = _containers(journal)
+        due = runs.values() if any(self._result(name) is LOST for name in runs) else []
+        self._invalidate_files(due)
+        return Fact.DATA_MAY_CHANGE if _begins_to_change_data(journal, due) else None
+
+    def _invalidate_files(self, due: Collection[InitRun]) -> bool:
+        """If these write volumes, no version may start on them. Returns whether that is new."""
+        writes = any(each.changes_data or each.volumes for each in due)
+        if is_new := writes and self._store.prepared() != "":
+            self._store.write_prepared("")
+        return is_new
+
     async def _next(self, journal: Journal, runs: dict[str, InitRun]) -> Fact | None:
         if not runs:
             why = "the init containers of another version have written its volumes"
@@ -87,11 +103,9 @@ class InitSteps:
             result = self._result(name)
             # They are lost with the pod's sandbox, and then the kubelet runs all init containers.
             due = runs.values() if result is LOST else [run] if result is None else []
-            changes_data = any(each.changes_data for each in due)
-            if (changes_data or any(each.volumes for each in due)) and self._store.prepared() != "":
-                self._store.write_prepared("")
+            if self._invalidate_files(due):
                 return None  # a container that has restarted before this has started the app
-            if changes_data and not stop_first.progress_of(journal).started:
+            if _begins_to_change_data(journal, due):
                 return Fact.DATA_MAY_CHANGE
             if result is not None:
                 _check(run, name, result)
@@ -171,6 +185,10 @@ class InitSteps:
             return LOST
         finally:
             os.close(fd)
+
+
+def _begins_to_change_data(journal: Journal, due: Collection[InitRun]) -> bool:
+    return any(each.changes_data for each in due) and not stop_first.progress_of(journal).started
 
 
 def _is_in_gap(command: UpgradeCommand) -> bool:

@@ -28,6 +28,12 @@ class KeeperSteps:
     async def needs_image(self, revision: str) -> bool:
         return keeping.needs_image(await self._both.read(), revision)
 
+    async def may_have_got_image(self, journal: Journal) -> bool:
+        """Whether the operator may have changed the pod's spec for an upgrade in its first gap."""
+        if not (journal.command.init and journal.launcher and journal.in_gap) or journal.failure:
+            return False
+        return keeping.may_have_image(await self._both.read(), journal.command.revision)
+
     async def note_image(self, journal: Journal, status: LauncherStatus) -> None:
         """Saves whether the app's container will restart. Raises Failed."""
         if status.pairing is not None and status.pairing.role is Role.APP:

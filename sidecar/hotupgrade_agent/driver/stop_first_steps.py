@@ -189,6 +189,9 @@ class StopFirstSteps:
 
     async def _end_failed(self, journal: Journal, status: LauncherStatus) -> Event | None:
         self._protect_data(journal)
+        has_image = self.keeper is not None and await self.keeper.may_have_got_image(journal)
+        if has_image and (fact := self._init.note_run_by_kubelet(journal)):
+            return fact
         if journal.failure is not None:  # it may fail again without any wait
             await self._upgrade.sleep(WAIT_SECONDS, journal)
         status = await self.status(journal)  # the container may have restarted before the commit

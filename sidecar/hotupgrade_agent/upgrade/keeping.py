@@ -36,6 +36,12 @@ def needs_image(pair: Pair, revision: str) -> bool:
     return keep is not None and keep.state is UpgradeState.STOPPING and keep.id != has.upgrade
 
 
+def may_have_image(pair: Pair, revision: str) -> bool:
+    """A container that does not run cannot tell its image."""
+    has = _container(pair)
+    return has is None or has.revision == program_of(revision)
+
+
 def next_step(journal: Journal, pair: Pair) -> Step:
     """For an upgrade whose start has not reached the launcher yet."""
     command, keep, has = journal.command, kept_for(pair), _container(pair)

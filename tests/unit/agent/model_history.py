@@ -112,6 +112,9 @@ class History:
             return
         if event == "lose sandbox":
             self.pod.lose_sandbox()
+            # A recovery that has begun does not notice this run: see docs/limits.md.
+            if not (self.upgrade.journal and self.upgrade.journal.failure):
+                self.pod.run_init_container()
         elif event != "kill agent":
             self.pod.restart_container()
         if event != "kill container":

@@ -111,6 +111,11 @@ class Pod:
         self._pause = 1.0
         self.sandbox.lose(with_memory=False)
 
+    def run_init_container(self):
+        """As the kubelet does for a new sandbox. Its image changes together with the app's."""
+        if self.release.migration != "none" and self.image.revision == NEW:
+            self.data = NEW
+
     def add_copy(self, name, revision):
         """Of the init container."""
         if name not in self._added:

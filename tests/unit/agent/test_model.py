@@ -80,6 +80,18 @@ def test_container_that_restarts_in_the_window_starts_the_version_once(way, even
     assert play(Release(way), tmp_path, {step: event}).pod.app.last_number == 1
 
 
+def test_rollback_after_a_reboot_keeps_the_version_whose_migration_the_kubelet_has_run(tmp_path):
+    release = Release("keeper", migration="good")
+    lines = play(release, tmp_path, {}).lines
+    stops = [at for at, line in enumerate(lines) if "u1 starting" in line or "u1 stop" in line]
+    kept = set()
+    for step in stops:
+        pod = play(release, tmp_path, {step: "lose sandbox", step + 1: "rollback"}).pod
+        assert pod.app.serving.version.revision == pod.data
+        kept.add(pod.data)
+    assert kept == {OLD, NEW}, "the reboot comes before the change of the image, and after it"
+
+
 def test_container_that_restarts_just_before_the_start_of_a_recovery_is_not_stopped(tmp_path):
     release = Release("stop", version="exits once")
     lines = play(release, tmp_path, {}).lines
