@@ -500,6 +500,21 @@ FOUND = (
         "edit-overtakes-the-end-of-the-hold-of-a-deployment",
         "Deployment 1 stateless Path restarts: good done +1 edit +2.8 edit / 5",
     ),
+    found(
+        "hotupgrade-is-deleted-while-a-pod-is-down-and-ready",
+        "StatefulSet 1 migration Image: very-slow starting +0 delete-hotupgrade +0.3 reboot"
+        " +4 scale-up / 5445",
+    ),
+    found(
+        "hotupgrade-is-deleted-before-the-kubelet-reports-a-reboot",
+        "StatefulSet 1 migration Image: very-slow starting +0 scale-up +0 reboot"
+        " +0.3 delete-hotupgrade / 1622",
+    ),
+    found(
+        "hotupgrade-is-deleted-while-the-kubelet-runs-the-migration",
+        "StatefulSet 1 migration Image: slow stopping +0 delete-hotupgrade +0 reboot +0 scale-up"
+        " / 8744",
+    ),
 )
 
 

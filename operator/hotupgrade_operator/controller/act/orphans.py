@@ -9,10 +9,12 @@ the twin gets what it needs to return.
 import asyncio
 import logging
 
+from msgspec.structs import replace
+
 from hotupgrade_api import clock
 from hotupgrade_api.agent_messages import FINAL, AgentStatus, PodState, Progress, RollbackRequest
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
-from hotupgrade_api.stop_first import Permit
+from hotupgrade_api.stop_first import Permit, StartedVersion
 from hotupgrade_api.twin import Role
 from hotupgrade_operator.clients.agents.client import AgentRefused, Agents, AgentUnreachable
 from hotupgrade_operator.clients.api.call import ApiError
@@ -26,7 +28,8 @@ from hotupgrade_operator.objects.records.injection_record import read_record
 from hotupgrade_operator.objects.template_image import image_of
 from hotupgrade_operator.objects.twin_pod import read_twin_pod
 from hotupgrade_operator.release.model.memory_headroom import live_processes
-from hotupgrade_operator.release.ways.failed_start import safe_to_delete
+from hotupgrade_operator.release.model.observation import PodObservation
+from hotupgrade_operator.release.ways.failed_start import may_be_down, safe_to_delete
 from hotupgrade_operator.release.ways.keeper import way_back
 from hotupgrade_operator.release.ways.stop_first import BEFORE_START
 from hotupgrade_operator.release.ways.twin import cpu_to_give_back, return_change
@@ -79,18 +82,18 @@ class OrphanCleanup:
         ends. Without the HotUpgrade, nothing runs their failed init container again, and a
         StatefulSet replaces no pod while one is not ready. The hold is stale if another image has
         come since the HotUpgrade was deleted. Raises ApiError."""
-        pods = self._pods.pods_of(*hot_upgrade)
-        are_ready = all(pod.ready for pod in pods)
-        workload = None if are_ready else await rollout.read(hot_upgrade[0], stateful_set)
-        if workload is None:
+        workload = await rollout.read(hot_upgrade[0], stateful_set)
+        if workload is None or not (started := read_started(workload)).pods:
             return
         hold, template = read_hold(workload), workload["spec"]["template"]
-        seen = await observe_once(pods, self._agents)
-        started = read_started(workload).pods
+        seen = [
+            replace(pod, ready=False) if _counts_as_down(pod, started) else pod
+            for pod in await observe_once(self._pods.pods_of(*hot_upgrade), self._agents)
+        ]
         unready = (
             pod
             for pod in seen
-            if pod.name in started and pod.injected and not (pod.ready or pod.terminating)
+            if pod.name in started.pods and pod.injected and not (pod.ready or pod.terminating)
             if not pod.is_being_restored  # its successor would start on half of the files
             if pod.first_image != image_of(template, pod.record.container)
         )
@@ -170,6 +173,13 @@ class OrphanCleanup:
             message=message,
         )
         await self._agents.roll_back(pod.agent_address, request)
+
+
+def _counts_as_down(pod: PodObservation, started: StartedVersion) -> bool:
+    """A ready pod may have no process, too. If it turns unready before its StatefulSet deletes it,
+    it stays forever. Without the status, only its last change of an image says when it stopped."""
+    changed_at = pod.twin.changes.at if pod.twin else ""
+    return pod.is_down or bool(changed_at and may_be_down(pod, started, changed_at))
 
 
 def _waits_for_operator(progress: Progress) -> bool:

@@ -27,7 +27,7 @@ from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import HistoryEntry
 from hotupgrade_api.revision import program_of
-from hotupgrade_api.stop_first import Permit
+from hotupgrade_api.stop_first import Permit, StartedVersion
 from hotupgrade_operator.objects.kube.timestamps import is_before, seconds_since
 from hotupgrade_operator.objects.records.hold import HoldState
 from hotupgrade_operator.objects.records.revision_labels import REVISION_HASH
@@ -90,8 +90,9 @@ def replacements(
     if is_stale:  # a successor may have that image already
         pods = [pod for pod in pods if pod.stop or pod.origin != wanted.app.image]
     if rolls:  # a StatefulSet replaces no pod while one is not ready
-        pods = pods or [pod for pod in wanted.pods if _may_be_down(wanted, pod)]
-        started = wanted.seen.memory.started
+        started, began = wanted.seen.memory.started, wanted.seen.memory.upgrade_started_at
+        if not pods and len(wanted.pods) > 1:  # the StatefulSet would delete the pod that serves
+            pods = [pod for pod in wanted.pods if may_be_down(pod, started, began)]
         restored = {pod.name for pod in restored_in_hold(wanted)}
         touched = (
             p
@@ -105,6 +106,13 @@ def replacements(
     else:
         pods = [pod for pod in pods if _needs_fresh_pod(wanted, memory, pod)]
     return [ReplacePods(tuple(pods))] if pods else []
+
+
+def may_be_down(pod: PodObservation, started: StartedVersion, upgraded_at: str) -> bool:
+    """A pod that was alone stays ready while its clients wait, so only its agent can tell that it
+    is down. Returns whether this is such a pod, and its agent does not respond."""
+    has_stayed_ready = pod.ready and not is_before(upgraded_at, pod.ready_since)
+    return pod.is_live and pod.agent is None and started.pods == [pod.name] and has_stayed_ready
 
 
 def safe_to_delete(
@@ -148,15 +156,6 @@ def _may_still_serve(pod: PodObservation, now: datetime) -> bool:
         return False
     may_stop = pod.is_stopping_first and pod.stop and pod.stop.permit.includes(Permit.STOP)
     return not (pod.is_down or may_stop) and is_briefly_unready(pod, now)
-
-
-def _may_be_down(wanted: Wanted, pod: AssessedPod) -> bool:
-    """A pod that was alone stays ready while its clients wait, so only its agent can tell that it
-    is down. After a scale-up, the StatefulSet would count on it, and delete the pod that serves."""
-    memory = wanted.seen.memory
-    is_first = len(wanted.pods) > 1 and memory.started.pods == [pod.name]
-    has_stayed_ready = not is_before(memory.upgrade_started_at, pod.ready_since)
-    return pod.is_live and pod.ready and pod.agent is None and is_first and has_stayed_ready
 
 
 def _is_edited(wanted: Wanted, memory: Memory) -> bool:
