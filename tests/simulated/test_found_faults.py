@@ -515,6 +515,15 @@ FOUND = (
         "StatefulSet 1 migration Image: slow stopping +0 delete-hotupgrade +0 reboot +0 scale-up"
         " / 8744",
     ),
+    found(
+        "pod-is-added-just-as-the-hold-ends",
+        "Deployment 1 stateless Path webhook digests: good serving +2 scale-up +2 delete-hotupgrade"
+        " +0 lose-sandbox / 752 kill-after-write 6",
+    ),
+    found(
+        "hotupgrade-is-deleted-after-the-replica-set-has-got-the-template",
+        "Deployment 1 stateless Path: good serving +2.8 evict +2 delete-hotupgrade / 9933",
+    ),
 )
 
 

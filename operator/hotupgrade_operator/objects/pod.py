@@ -36,7 +36,6 @@ from hotupgrade_operator.objects.records.enlargement import Enlargement
 from hotupgrade_operator.objects.records.injection_record import read_record
 
 RESTORE_HELPER = "restore-wait"  # of Velero: it ends when the volumes have their files
-ENDED = ("Failed", "Succeeded")  # phases
 EXITED = ("Error", "Completed", "CrashLoopBackOff", "PostStartHookError")  # that hook is ours
 REPORT_SECONDS = 5  # the kubelet reports the end of a container within this time
 
@@ -194,7 +193,7 @@ class Pod(ObjectName, frozen=True, gc=False):
     def origin(self) -> Hashable:
         """Pods with the same origin belong to the same workloads, or to none."""
         meta = self.metadata
-        ended = self.status.phase in ENDED
+        ended = self.status.phase in pod_status.ENDED
         return (
             meta.owner_references,
             meta.labels.get(ownership.TEMPLATE_HASH),
@@ -212,7 +211,7 @@ class Pod(ObjectName, frozen=True, gc=False):
         eviction), runs to completion, or was created by another workload."""
         owners, policy = self.metadata.owner_references, self.spec.restart_policy
         template_hash = self.metadata.labels.get(ownership.TEMPLATE_HASH, "")
-        ended = self.status.phase in ENDED
+        ended = self.status.phase in pod_status.ENDED
         return not ended and ownership.is_member(owners, template_hash, policy, workload, adopted)
 
     @property

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from datetime import datetime
 
 from hotupgrade_operator.objects.kube.labels import Node, node_name, selects
+from hotupgrade_operator.objects.kube.pod_status import ENDED
 from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.objects.records.hold import (
@@ -108,7 +109,7 @@ def has_ended(pod: Object) -> bool:
         for each in status.get("conditions") or []
     )
     deleted = "deletionTimestamp" in pod["metadata"]
-    return deleted or evicted or status.get("phase") in ("Failed", "Succeeded")
+    return deleted or evicted or status.get("phase") in ENDED
 
 
 def held_status(before: Object, after: Object, now: datetime) -> Object:

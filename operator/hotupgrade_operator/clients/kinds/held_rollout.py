@@ -20,11 +20,10 @@ from hotupgrade_operator.objects.kube.resource import PODS, Object, workloads
 from hotupgrade_operator.objects.pod import Pod
 from hotupgrade_operator.objects.records import hold as holds
 from hotupgrade_operator.objects.records import running_env
-from hotupgrade_operator.objects.records.hold import FREE, HOLD_FIELDS, Hold, read_hold
+from hotupgrade_operator.objects.records.hold import FREE, HOLD_FIELDS, Hold, Upgraded, read_hold
 from hotupgrade_operator.objects.records.watched_set import may_have_missed_pod
 from hotupgrade_operator.objects.template_edit import Revision
 from hotupgrade_operator.objects.template_image import image_of
-from hotupgrade_operator.objects.template_settings import TemplateSettings
 
 log = logging.getLogger("hotupgrade.operator")
 
@@ -142,7 +141,8 @@ class HeldRollout:
         """Makes the controller replace these pods after the hold, also if the release is undone.
         It would otherwise keep them, because they were created with that template. If a policy
         refuses that, it returns a token for `release`, which then replaces all pods."""
-        workload = await self.read(namespace, name) if pods and self._enabled else None
+        may_write = self._enabled and (pods or isinstance(self._writer, ReplicaSetWriter))
+        workload = await self.read(namespace, name) if may_write else None
         if workload is None or not holds.is_labelled(workload):
             return ""
         try:
@@ -155,46 +155,35 @@ class HeldRollout:
         return ""
 
     @api_call()
-    async def release_upgraded(
-        self,
-        namespace: str,
-        name: str,
-        container: str,
-        image: str,
-        settings: TemplateSettings | None = None,
-    ) -> None:
+    async def release_upgraded(self, namespace: str, name: str, upgraded: Upgraded) -> None:
         """Releases it when its controller knows that no pod is left to replace. If that takes long,
-        or somebody sets another image, it ends before: call it until the workload is released.
-        image, settings: that the pods were upgraded to."""
+        somebody sets another image, or a pod is added, it ends before: call it until the workload
+        is released."""
         for _ in range(MAX_LOOKS):
             try:
-                if await self._try_to_release(namespace, name, container, image, settings):
+                if await self._try_to_release(namespace, name, upgraded):
                     return
             except ApiError as error:
                 if not error.conflict:
                     raise
             await asyncio.sleep(LOOK_SECONDS)
 
-    async def _try_to_release(
-        self,
-        namespace: str,
-        name: str,
-        container: str,
-        image: str,
-        settings: TemplateSettings | None,
-    ) -> bool:
+    async def _try_to_release(self, namespace: str, name: str, upgraded: Upgraded) -> bool:
         """Returns whether nothing is left to do."""
-        workload = await self.read(namespace, name)
-        if workload is None or image_of(workload["spec"]["template"], container) != image:
+        workload, container = await self.read(namespace, name), upgraded.container
+        if workload is None or image_of(workload["spec"]["template"], container) != upgraded.image:
             return True
-        if (hold := read_hold(workload)).record and hold.new_settings != settings:
+        if (hold := read_hold(workload)).record and hold.new_settings != upgraded.settings:
             return True
         try:
             if self._enabled and hold.record and (good := hold.record.good_settings) and good.env:
                 now = good.found_in(workload["spec"]["template"], container)
-                await self._note_env(workload, container, now.env)
-            if self._enabled and not await self._writer.keep_pods(workload, container):
+                await self._note_env(workload, upgraded, now.env)
+            if self._enabled and not await self._writer.keep_pods(workload, upgraded):
                 return False
+            pods = await self._pods_of(workload) if self._enabled else []
+            if any(upgraded.lacks(workload, pod) for pod in pods):
+                return True
         except ApiError as error:
             # Without the right to write, a rolling update replaces the pods.
             if not error.refused:
@@ -203,19 +192,21 @@ class HeldRollout:
         await self._release(workload)
         return True
 
-    async def _note_env(self, workload: Object, container: str, env: dict[str, str]) -> None:
+    async def _pods_of(self, workload: Object) -> list[Object]:
         owners = [workload]
         if isinstance(self._writer, ReplicaSetWriter):
             owners = [each for each in await self.owned(workload) if each["spec"].get("replicas")]
-        for owner in owners:
-            for pod in await list_owned(self._pods, owner):
-                meta = pod["metadata"]
-                try:
-                    if body := running_env.patch(pod, container, env):
-                        await self._pods.patch(meta["namespace"], meta["name"], body)
-                except ApiError as error:
-                    if not error.not_found:  # a deleted pod is no reason for a rolling update
-                        raise
+        return [pod for owner in owners for pod in await list_owned(self._pods, owner)]
+
+    async def _note_env(self, workload: Object, upgraded: Upgraded, env: dict[str, str]) -> None:
+        for pod in await self._pods_of(workload):
+            meta, body = pod["metadata"], running_env.patch(pod, upgraded.container, env)
+            try:
+                if body and not upgraded.lacks(workload, pod):
+                    await self._pods.patch(meta["namespace"], meta["name"], body)
+            except ApiError as error:
+                if not error.not_found:  # a deleted pod is no reason for a rolling update
+                    raise
 
     async def _release(self, workload: Object, token: str = "") -> None:
         field = HOLD_FIELDS[self._kind]

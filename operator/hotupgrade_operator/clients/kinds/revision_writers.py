@@ -12,7 +12,7 @@ from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.objects.kube.resource import PODS, Object, Resource, workloads
 from hotupgrade_operator.objects.pod import Pod
 from hotupgrade_operator.objects.records import revision_labels, single_pod
-from hotupgrade_operator.objects.records.hold import brought_templates
+from hotupgrade_operator.objects.records.hold import Upgraded, brought_templates
 from hotupgrade_operator.objects.records.replica_set_templates import (
     as_old,
     can_keep_pods,
@@ -20,6 +20,7 @@ from hotupgrade_operator.objects.records.replica_set_templates import (
     is_seen,
     missing_replica_set,
     stored_replica_sets,
+    unconfirmed,
 )
 from hotupgrade_operator.objects.replica_set_sizes import scaled_replica_sets
 from hotupgrade_operator.objects.template_edit import Revision, read_replica_set, read_revision
@@ -53,11 +54,11 @@ class ReplicaSetWriter:
             if not error.refused:  # else the hold must still report its state
                 raise
 
-    async def keep_pods(self, workload: Object, container: str) -> bool:
+    async def keep_pods(self, workload: Object, upgraded: Upgraded) -> bool:
         """Tells the workload's controller that upgraded pods need no replacement. Returns whether
-        its rollout may go on; if not, call it again. container: whose image was upgraded."""
+        its rollout may go on; if not, call it again."""
         replica_sets = await self.owned(workload)
-        if not can_keep_pods(workload, replica_sets, container):
+        if not can_keep_pods(workload, replica_sets, upgraded.container):
             return True
         changed = changed_replica_sets(workload, replica_sets)
         for replica_set in changed:
@@ -72,6 +73,8 @@ class ReplicaSetWriter:
         """Makes the controller replace these pods, whichever template the workload gets next."""
         owners = {each.name for pod in pods for each in pod.metadata.owner_references}
         replica_sets = await self.owned(workload)
+        if active := unconfirmed(workload, replica_sets):
+            owners.add(active["metadata"]["name"])
         for own in (each for each in replica_sets if each["metadata"]["name"] in owners):
             for each in as_old(workload, replica_sets, own, own["spec"]["template"]):
                 await self._write(each)
@@ -127,23 +130,23 @@ class RevisionLabelWriter:
         body = {"metadata": {"labels": {revision_labels.REVISION_HASH: revision}}}
         await self._pods.patch(workload["metadata"]["namespace"], pod, body)
 
-    async def keep_pods(self, workload: Object, container: str) -> bool:
+    async def keep_pods(self, workload: Object, upgraded: Upgraded) -> bool:
         """See ReplicaSetWriter."""
         revisions = await list_owned(self._revisions, workload)
         revision = revision_labels.update_revision(workload, revisions)
         if not revision:
             return False
-        pods = await self.owned(workload)
-        outdated = revision_labels.labels_to_replace(workload, revisions, container) - {revision}
-        upgraded = revision_labels.pods_with(outdated, pods)
+        pods = [pod for pod in await self.owned(workload) if not upgraded.lacks(workload, pod)]
+        former = revision_labels.labels_to_replace(workload, revisions, upgraded.container)
+        to_label = revision_labels.pods_with(former - {revision}, pods)
         # The status of an earlier template counts every pod as updated, also while the controller
         # is deleting one. So it must report the old pods first, and then that they are updated.
-        if revision_labels.generations_behind(workload) > (0 if upgraded else 1):
+        if revision_labels.generations_behind(workload) > (0 if to_label else 1):
             return False
-        for pod in upgraded:
+        for pod in to_label:
             await self._label(workload, pod, revision)
         updated = revision_labels.pods_with({revision}, pods)
-        return not upgraded and revision_labels.has_seen(workload, len(updated))
+        return not to_label and revision_labels.has_seen(workload, len(updated))
 
 
 async def list_owned(objects: ObjectClient, owner: Object) -> list[Object]:

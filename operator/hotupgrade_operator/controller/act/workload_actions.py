@@ -12,7 +12,7 @@ from hotupgrade_operator.controller.act.refusals import Refusals
 from hotupgrade_operator.features.controllers import Features
 from hotupgrade_operator.objects.kube.resource import ObjectKey
 from hotupgrade_operator.objects.records import single_pod
-from hotupgrade_operator.objects.records.hold import HoldState
+from hotupgrade_operator.objects.records.hold import HoldState, Upgraded
 from hotupgrade_operator.objects.template_image import HARMLESS_LABELS
 from hotupgrade_operator.release.delivery.table import may_roll
 from hotupgrade_operator.release.model import actions
@@ -163,8 +163,9 @@ class WorkloadActions:
         log.info("audit: release the held rollout of %s %s/%s", ref.kind, seen.namespace, ref.name)
         held = self._cluster.held_rollouts[ref.kind]
         if action.upgraded and await self._label_pods(wanted):
-            image, settings = wanted.image_of_hold, seen.workload.hold.new_settings
-            await held.release_upgraded(seen.namespace, ref.name, wanted.app.name, image, settings)
+            uids, settings = frozenset(p.uid for p in seen.pods), seen.workload.hold.new_settings
+            upgraded = Upgraded(wanted.app.name, wanted.image_of_hold, uids, settings)
+            await held.release_upgraded(seen.namespace, ref.name, upgraded)
         else:
             pods = (self._pods.find_same((seen.namespace, p.name), p.uid) for p in action.outdated)
             await held.outdate(seen.namespace, ref.name, [*filter(None, pods)])

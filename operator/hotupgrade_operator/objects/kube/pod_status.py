@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 import msgspec
 
 UNREADY = re.compile(r"containers with unready status: \[(.+)\]")  # the kubelet's message
+ENDED = ("Failed", "Succeeded")  # phases
 NOT_STARTED = ("CreateContainerError", "RunContainerError", "StartError")
 # The readiness gates that wait until a load balancer of AWS or Google sends clients to the pod.
 LOAD_BALANCER_GATES = (

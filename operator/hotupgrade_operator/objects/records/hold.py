@@ -30,9 +30,10 @@ from typing import Any
 import msgspec
 
 from hotupgrade_api.json_input import decode_or
-from hotupgrade_api.resource import LABEL_HELD
+from hotupgrade_api.resource import LABEL_HELD, LABEL_NAME
 from hotupgrade_api.stop_first import StartedVersion
 from hotupgrade_operator.objects.app_init_containers import with_image, with_init_image
+from hotupgrade_operator.objects.kube.pod_status import ENDED
 from hotupgrade_operator.objects.kube.resource import Object, annotations_of
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.template_image import (
@@ -198,6 +199,25 @@ class Hold:
 
 
 FREE = Hold()
+
+
+@dataclass(frozen=True)
+class Upgraded:
+    """What a reconcile has seen before it ends a hold: the pods with these UIDs have this image in
+    this container, and these settings."""
+
+    container: str
+    image: str
+    pods: frozenset[str]
+    settings: TemplateSettings | None = None
+
+    def lacks(self, workload: Object, pod: Object) -> bool:
+        """Returns whether this pod of the held workload was added since, as by a scale-up. It may
+        have the previous version, and would count as updated after the hold."""
+        meta, held_for = pod["metadata"], (workload["metadata"].get("labels") or {}).get(LABEL_HELD)
+        has_ended = "deletionTimestamp" in meta or (pod.get("status") or {}).get("phase") in ENDED
+        is_watched = held_for is not None and (meta.get("labels") or {}).get(LABEL_NAME) == held_for
+        return is_watched and not has_ended and meta["uid"] not in self.pods
 
 
 def read_hold(workload: Object) -> Hold:

@@ -18,6 +18,7 @@ from hotupgrade_api.image_status import ImageConfig
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.plain_text import one_line
 from hotupgrade_operator.objects.kube.ownership import Owner
+from hotupgrade_operator.objects.kube.pod_status import ENDED
 from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.records import image_container
@@ -140,7 +141,7 @@ class InspectionPod(msgspec.Struct, frozen=True):
     def has_ended(self) -> bool:
         """Looks at our containers too, because another webhook's sidecar may still run."""
         ended = sum(each.state.terminated is not None for each in self.statuses)
-        return self.status.phase in ("Failed", "Succeeded") or ended == len(self.containers)
+        return self.status.phase in ENDED or ended == len(self.containers)
 
     @property
     def question(self) -> Question:

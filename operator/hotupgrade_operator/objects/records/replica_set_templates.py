@@ -16,7 +16,7 @@ from itertools import count
 
 from hotupgrade_operator.objects.kube.ownership import TEMPLATE_HASH
 from hotupgrade_operator.objects.kube.resource import Object
-from hotupgrade_operator.objects.records.hold import gets_template, hold_record
+from hotupgrade_operator.objects.records.hold import gets_template, hold_record, read_hold
 
 ANNOTATION_STORED = "hotupgrade.io/stored-early"
 REVISION = "deployment.kubernetes.io/revision"
@@ -121,6 +121,16 @@ def can_keep_pods(deployment: Object, replica_sets: Sequence[Object], container:
         same, key=lambda each: each["metadata"].get("creationTimestamp", ""), default=active
     )
     return oldest is active or bool(changed_replica_sets(deployment, replica_sets))
+
+
+def unconfirmed(deployment: Object, replica_sets: Sequence[Object]) -> Object | None:
+    """Returns the active ReplicaSet if it has got the held template, and the hold has not ended. A
+    pod that it was creating at that moment has the previous version, and would count as updated."""
+    hold, active = read_hold(deployment), active_replica_set(replica_sets)
+    if hold.record is None or active is None or hold.record.rolls or hold.replaced:
+        return None
+    is_new = not hold.has_good_image or hold.new_settings
+    return active if is_new and has_template(active, deployment["spec"]["template"]) else None
 
 
 def _old_template(deployment: Object, active: Object) -> Object:

@@ -2,13 +2,16 @@
 
 import pytest
 
+from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.clients.kinds.revision_writers import RevisionLabelWriter
+from hotupgrade_operator.objects.records.hold import Upgraded
 from hotupgrade_operator.objects.records.revision_labels import REVISION_HASH
 from tests.functional.operator.operator_parts import embedded_api
 from tests.worlds.held_workloads import HELD, changed, revision
 
 OWNED = {"labels": {"app": "web"}, "ownerReferences": [{"uid": "u"}]}
+UPGRADED = Upgraded("web", "web:2", frozenset())
 
 
 def held(kind, observed, updated):
@@ -36,7 +39,7 @@ async def test_the_hold_lasts_until_the_controller_has_seen_the_pods(kind, prefi
         async def may_end(observed, updated):
             made = held(kind, observed, updated)
             made = changed(made, "spec", template=changed(made["spec"]["template"], **metadata))
-            return [await writer.keep_pods(made, "web") for _ in range(2)]
+            return [await writer.keep_pods(made, UPGRADED) for _ in range(2)]
 
         # It has made the revision and is deleting the pod. The status is that of the old template.
         assert await may_end(observed=2, updated=1) == [False, False]
@@ -56,7 +59,7 @@ async def test_the_hold_does_not_wait_for_a_pod_on_a_tainted_node_to_be_counted(
             await put(server, "pods", {"metadata": {"name": name}}, "b")
         counts = {"numberMisscheduled": 1, "currentNumberScheduled": 1}
         made = changed(held("DaemonSet", 2, updated), "status", **counts)
-        assert await RevisionLabelWriter(api).keep_pods(made, "web") == bool(updated)
+        assert await RevisionLabelWriter(api).keep_pods(made, UPGRADED) == bool(updated)
 
 
 async def test_the_pod_of_a_lost_node_is_left_to_the_controller():
@@ -71,8 +74,26 @@ async def test_the_pod_of_a_lost_node_is_left_to_the_controller():
         await put(
             server, "pods", {"metadata": {"name": "lost"}, "status": {"conditions": marked}}, "a"
         )
-        assert await RevisionLabelWriter(api).keep_pods(held("DaemonSet", 2, 1), "web")
+        assert await RevisionLabelWriter(api).keep_pods(held("DaemonSet", 2, 1), UPGRADED)
         assert {pod["metadata"]["labels"][REVISION_HASH] for pod in server.all("pods")} == {
             "a",
             "b",
         }
+
+
+async def test_a_pod_that_was_added_since_the_plan_is_not_labelled_as_updated():
+    async with embedded_api() as (server, api):
+        await put(server, "controllerrevisions", revision(1, "a", "web:1"), "a")
+        await put(server, "controllerrevisions", revision(2, "b", "web:2"), "b")
+        for name in ("seen", "added"):
+            labels = {**OWNED["labels"], LABEL_NAME: "web", REVISION_HASH: "a"}
+            metadata = {**OWNED, "name": name, "labels": labels}
+            await server.put(kind_of("pods"), "default", {"metadata": metadata})
+        seen = frozenset([server.get("pods", "default", "seen")["metadata"]["uid"]])
+        upgraded = Upgraded("web", "web:2", seen)
+        await RevisionLabelWriter(api).keep_pods(held("DaemonSet", 3, 0), upgraded)
+        hashes = {
+            pod["metadata"]["name"]: pod["metadata"]["labels"][REVISION_HASH]
+            for pod in server.all("pods")
+        }
+        assert hashes == {"seen": "b", "added": "a"}
