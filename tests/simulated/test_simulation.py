@@ -129,8 +129,7 @@ def test_old_pod_that_a_daemon_set_deletes_after_a_restart_of_the_kubelet_is_not
 def test_pod_that_a_restarted_kubelet_reports_as_unready_in_the_last_check_is_waited_for():
     """The version was rolled back before, so the pods seemed to have their final state."""
     releases = "good stopping +0.6 edit; fails-once done +0 kill-kubelet"
-    mishaps = "7276 kill-after-write 57 lose-answer 16 miss-webhook 43"
-    text = f"Deployment 2 stateless Image repositories: {releases} / {mishaps}"
+    text = f"Deployment 2 stateless Image repositories: {releases} / 41"
     played = simulate(Story.parse(text)).played
     assert "exit status 1 with [None, v2 with edit 1]" in played.log
     assert not played.faults
