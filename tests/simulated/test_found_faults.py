@@ -502,8 +502,8 @@ FOUND = (
     ),
     found(
         "hotupgrade-is-deleted-while-a-pod-is-down-and-ready",
-        "StatefulSet 1 migration Image: very-slow starting +0 delete-hotupgrade +0.3 reboot"
-        " +4 scale-up / 5445",
+        "StatefulSet 1 migration Image: good serving +0 reboot; very-slow starting"
+        " +0 delete-hotupgrade +0.3 reboot +4 scale-up / 5445 kill-before-write 39",
     ),
     found(
         "hotupgrade-is-deleted-before-the-kubelet-reports-a-reboot",
