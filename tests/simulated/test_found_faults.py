@@ -524,6 +524,11 @@ FOUND = (
         "hotupgrade-is-deleted-after-the-replica-set-has-got-the-template",
         "Deployment 1 stateless Path: good serving +2.8 evict +2 delete-hotupgrade / 9933",
     ),
+    found(
+        "late-watch-shows-the-last-old-pod-as-ready",
+        "StatefulSet 3 migration Image restarts repositories: good starting +0 release"
+        " / 8065 stale-watches 13",
+    ),
 )
 
 

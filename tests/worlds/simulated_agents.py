@@ -51,7 +51,10 @@ class SimulatedAgents(StoppingAgents):
     def wanted(self) -> Wanted:
         analysis = checked_analysis(self.seen, self.templates)
         route = route_of(self.seen, self.views.routes)
-        return find_wanted(replace(self.seen, analysis=analysis, route=route), self.now)
+        ready = sum(pod.ready and not pod.terminating for pod in self.seen.pods)
+        workload = replace(self.seen.workload, ready_pods=ready)
+        seen = replace(self.seen, analysis=analysis, route=route, workload=workload)
+        return find_wanted(seen, self.now)
 
     def command(self, action: PodAction) -> None:
         """Raises Refused as an agent would."""

@@ -58,13 +58,15 @@ def awaits_last_pod(wanted: Wanted, after: HotUpgradeStatus, complete: bool) -> 
     workload does not show one whose old pods are gone, as with Recreate. If it were forgotten then,
     a pipeline would succeed with the first of several pods. A stale hold may be the only sign of
     one, if the controller has replaced the pods while no operator ran."""
-    before, was = wanted.seen.status, last_ready_reason(wanted)
+    before, workload, was = wanted.seen.status, wanted.seen.workload, last_ready_reason(wanted)
     is_new = after.image.refused and (before.image != after.image or was != Reason.UPGRADED)
     has_begun = (complete and bool(is_new)) or was in (Reason.WORKLOAD_ROLLING, Reason.ROLLING_OUT)
-    has_old_pods = replaces_pods(wanted) and not wanted.seen.workload.only_unobserved
-    is_under_way = has_old_pods or wanted.seen.workload.hold.state is HoldState.STALE
+    has_old_pods = replaces_pods(wanted) and not workload.only_unobserved
+    is_under_way = has_old_pods or workload.hold.state is HoldState.STALE
     goes_on = (before.awaits_last_pod or is_under_way) and not wanted.release.holds_rollout
-    has_ended = complete and after.ready_pods >= (wanted.seen.workload.replicas or 0)
+    # If the watch of pods is late, it still shows the last old pod as ready.
+    ready = min(after.ready_pods, workload.ready_pods)
+    has_ended = complete and ready >= (workload.replicas or 0)
     if not wanted.follows_workload:  # only the operator's own rolling update is a part of it
         has_rolled = before.awaits_last_pod or (complete and was == Reason.ROLLING_OUT)
         is_same_spec = before.observed_generation == wanted.seen.generation
