@@ -135,6 +135,13 @@ def test_pod_that_a_restarted_kubelet_reports_as_unready_in_the_last_check_is_wa
     assert not played.faults
 
 
+def test_undo_to_a_version_that_fails_in_a_new_pod_may_be_rolled_back():
+    releases = "fails-once set +0 scale-to-zero; good done +0 edit +4 undo"
+    played = simulate(Story.parse(f"StatefulSet 1 stateless Image: {releases} / 3434")).played
+    assert "exit status 1 with [v3 with edit 1]" in played.log
+    assert not played.faults
+
+
 def test_failing_story_is_shrunk_to_its_cause():
     # A HotUpgrade must not name a version with scope Image, so the release is refused.
     failed = judged(Story.parse("Deployment 1 stateless Image quota named: good / 1 false-error 1"))

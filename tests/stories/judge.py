@@ -1,7 +1,7 @@
 """Pure: what was observed in a story, and which rules that breaks."""
 
 from collections.abc import Collection, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import NamedTuple
 
@@ -89,21 +89,27 @@ class Data:
 
 @dataclass(frozen=True)
 class Goal:
-    """What the workload's spec asks for. flaw: what is still wrong with that version."""
+    """What the workload's spec asks for. flaw: what is still wrong with that version.
+    served: the last version that every pod was seen to serve. After an undo, it is a newer one."""
 
     answer: Answer
     pods: int
     flaw: Flaw = Flaw.GOOD
+    served: int = 0
 
     def is_met(self, answers: Answers) -> bool:
         return answers == (self.answer,) * self.pods
 
+    def after(self, answers: Answers) -> "Goal":
+        return replace(self, served=self.answer.version) if self.is_met(answers) else self
+
     def is_rightly_rejected(self, shape: Shape, answers: Answers) -> bool:
         """Without data, hotupgrade goes back from a version that has failed, as it promises."""
-        older = [each for each in answers if each and each.version < self.answer.version]
+        previous = {*range(self.answer.version), self.served} - {self.answer.version}
+        back = [each for each in answers if each and each.version in previous]
         if Trait.NAMED in shape.traits:  # no rollout is held, so an edit arrives all the same
-            older = [each for each in older if each.setting == self.answer.setting]
-        return self.flaw.recovers and not shape.has_data and len(older) == len(answers) == self.pods
+            back = [each for each in back if each.setting == self.answer.setting]
+        return self.flaw.recovers and not shape.has_data and len(back) == len(answers) == self.pods
 
 
 @dataclass(frozen=True)

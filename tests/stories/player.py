@@ -203,6 +203,11 @@ class Player:
         self.goal = replace(self.goal, answer=answer, flaw=Flaw.GOOD if is_fixed else flaw)
         self._note(f"set image v{answer.version}, {flaw}")
 
+    def _undo(self) -> None:
+        if self._arrived_flaw.recovers:  # it fails again in a new pod, and is then rolled back
+            self.goal = self.goal.after(self.site.answers())
+        self._set_image(self._arrived_flaw, self._arrived)
+
     def _edit(self, *more: str) -> None:
         answer = self.goal.answer._replace(setting=self.goal.answer.setting + 1)
         env = [{"name": name, "value": str(answer.setting)} for name in ("SETTING", *more)]
@@ -331,7 +336,7 @@ class Player:
             case Event.RELEASE:
                 self._set_image(Flaw.GOOD)
             case Event.UNDO:
-                self._set_image(self._arrived_flaw, self._arrived)
+                self._undo()
             case Event.RESTORE:
                 self._restore()
             case Event.DELETE_HOTUPGRADE if self._enabled:
@@ -409,6 +414,7 @@ class Player:
         else:
             last = self._last_check()
         self._checks.append(replace(last, is_final=True))
+        self.goal = self.goal.after(last.answers)
 
     def _last_check(self) -> Check:
         """A restarted kubelet may report a pod as unready just after it had its final state."""

@@ -92,6 +92,21 @@ def test_in_the_end_every_pod_serves_and_the_status_says_so(story, flaw, status,
 
 
 @pytest.mark.parametrize(
+    ("story", "goal", "status", "rules"),
+    [
+        (STATELESS, Goal(OLD, 2, Flaw.FAILS_ONCE, served=NEW.version), 1, set()),
+        (STATELESS, Goal(OLD, 2, Flaw.FAILS_ONCE, served=NEW.version), 0, {STATUS}),
+        (STATELESS, Goal(OLD, 2, Flaw.FAILS_ONCE), 1, {END}),
+        (STATELESS, Goal(OLD, 2, Flaw.GOOD, served=NEW.version), 1, {END}),
+        (DATABASE, Goal(OLD, 2, Flaw.FAILS_ONCE, served=NEW.version), 1, {END}),
+    ],
+)
+def test_undone_version_may_return_only_if_the_undo_fails(story, goal, status, rules):
+    check = Check(goal, status, (NEW, NEW), is_final=True)
+    assert broken_rules(story, checks=(check,)) == rules
+
+
+@pytest.mark.parametrize(
     ("flaw", "events", "status", "answers", "is_true"),
     [
         (Flaw.GOOD, frozenset(), 0, (NEW, NEW), True),
