@@ -529,6 +529,10 @@ FOUND = (
         "StatefulSet 3 migration Image restarts repositories: good starting +0 release"
         " / 8065 stale-watches 13",
     ),
+    found(
+        "restart-of-a-container-looks-like-the-withdrawal",
+        "StatefulSet 5 stateless Image repositories: good set +4 kill-app / 7096",
+    ),
 )
 
 

@@ -40,6 +40,7 @@ class InitStatus(msgspec.Struct, frozen=True, rename="camel", gc=False):
     restart_count: int = 0
     state: _State = _State()
     last_state: _State = _State()
+    ready: bool = False
 
 
 def boot_problem(statuses: Iterable[InitStatus]) -> str:

@@ -124,6 +124,15 @@ class Pod(ObjectName, frozen=True, gc=False):
         return any(c.type == "Ready" and c.status == "True" for c in self.status.conditions)
 
     @property
+    def is_unready_despite_probes(self) -> bool:
+        """Returns whether it is unready only because of a container without a gated readiness
+        probe. It is ready again as soon as that container is."""
+        if self.ready or not (gated := self.spec.with_gated_readiness()):
+            return False
+        ready = {each.name for each in self.status.container_statuses if each.ready}
+        return gated <= ready | {c.name for c in self.status.init_container_statuses if c.ready}
+
+    @property
     def enlargement(self) -> Enlargement | None:
         """Returns what the operator has added to the app's memory, or None."""
         return enlargement.read_enlargement(self.metadata.annotations.enlarged)

@@ -20,10 +20,11 @@ def sharing(pod: Pod, other: Pod) -> Pod:
         annotations=_shared(mine.annotations, theirs.annotations),
         owner_references=_shared(mine.owner_references, theirs.owner_references),
     )
-    # Of a started pod's init containers, only an agent that has ended matters: `is_agent_newer`.
+    # Of a started pod's init containers, only the agent matters: for `is_agent_newer` if it has
+    # ended, and for `is_unready_despite_probes` if the pod is unready.
     agent = (each for each in pod.status.init_container_statuses if each.name == AGENT_CONTAINER)
-    ended = tuple(each for each in agent if each.state.terminated or each.last_state.terminated)
-    status = replace(pod.status, init_container_statuses=ended) if pod.started else pod.status
+    kept = tuple(c for c in agent if c.state.terminated or c.last_state.terminated or not pod.ready)
+    status = replace(pod.status, init_container_statuses=kept) if pod.started else pod.status
     spec, status = _shared(pod.spec, other.spec), _shared(status, other.status)
     return replace(pod, metadata=meta, spec=spec, status=status)
 
@@ -56,7 +57,7 @@ def _state(pod: Pod) -> tuple[object, ...]:
     status = pod.status
     how = (pod.ready, status.container_statuses, status.phase, status.pod_ip)
     problems = (pod.resize_problem, pod.resize_error, pod.boot_problem, pod.injection_problem)
-    return (*how, *problems, status.ephemeral_container_statuses)
+    return (*how, *problems, status.ephemeral_container_statuses, pod.is_unready_despite_probes)
 
 
 def _shared(mine: T, theirs: T) -> T:

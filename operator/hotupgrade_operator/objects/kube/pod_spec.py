@@ -30,10 +30,6 @@ class _Container(msgspec.Struct, frozen=True, rename="camel", gc=False):
     security_context: _SecurityContext | None = None
 
 
-class _InitContainer(_Container, frozen=True, rename="camel", gc=False):
-    image: str = ""
-
-
 class _Amounts(msgspec.Struct, frozen=True, gc=False):
     cpu: str | float = ""
     memory: str | float = ""
@@ -85,6 +81,11 @@ class _Probe(msgspec.Struct, frozen=True, gc=False):
     @property
     def is_gated(self) -> bool:
         return list(self.exec.command[:2]) == GATE
+
+
+class _InitContainer(_Container, frozen=True, rename="camel", gc=False):
+    image: str = ""
+    readiness_probe: _Probe | None = None
 
 
 class _RegularContainer(_Container, frozen=True, rename="camel", gc=False):
@@ -139,6 +140,8 @@ class PodSpec(msgspec.Struct, frozen=True, rename="camel", gc=False):
         probes = (p for c in apps for p in (c.startup_probe, c.readiness_probe, c.liveness_probe))
         return all(each is None or each.is_gated for each in probes)
 
-    def has_readiness_gate(self, container: str) -> bool:
-        probes = (each.readiness_probe for each in self.containers if each.name == container)
-        return any(each is not None and each.is_gated for each in probes)
+    def with_gated_readiness(self) -> set[str]:
+        """Names the containers whose readiness probe fails when the agent withdraws the pod."""
+        probes = {c.name: c.readiness_probe for c in self.containers}
+        probes |= {c.name: c.readiness_probe for c in self.init_containers}
+        return {name for name, probe in probes.items() if probe and probe.is_gated}

@@ -45,6 +45,7 @@ class ContainerStatus(msgspec.Struct, frozen=True, rename="camel", gc=False):
     last_state: _State = _State()
     restart_count: int = 0
     image_id: str = msgspec.field(default="", name="imageID")
+    ready: bool = False
 
     @property
     def started_at(self) -> str:

@@ -93,6 +93,7 @@ class PodObservation(msgspec.Struct, frozen=True):
     has_outdated_gate: bool = False  # so `ready` does not show that its load balancer uses it
     probes_are_gated: bool = False  # the app has none that would fail while it is stopped first
     has_readiness_gate: bool = False  # its agent can make it unready
+    is_unready_despite_probes: bool = False  # so that does not show that it has withdrawn
     termination: Termination = Termination()
     has_startup_probe: bool = False
     limits: Limits = Limits()

@@ -121,7 +121,7 @@ def _one_by_one(wanted: Wanted, so_far: PlanSoFar, wave: int, now: datetime) -> 
         if fits or (wave and _may_stop_out_of_turn(wanted, memory, pod, now)):
             available = others
             stopping.add(pod.name)
-            chosen[pod.name] = _next_permit(pod, others)
+            chosen[pod.name] = _next_permit(pod, others, now)
         else:
             chosen[pod.name] = Permit.STAGE
         if rules.is_ordered and chosen[pod.name] is not Permit.START:
@@ -204,19 +204,25 @@ def is_briefly_unready(pod: PodObservation, now: datetime) -> bool:
     return bool(since) and seconds_since(since, now) < BRIEFLY_UNREADY_SECONDS
 
 
-def _next_permit(pod: AssessedPod, available: Collection[str]) -> Permit:
+def _next_permit(pod: AssessedPod, available: Collection[str], now: datetime) -> Permit:
     """A pod that is still ready takes its withdrawal back before it stops. Its agent would take it
     for out of its Services, and let its clients reach the new process before that is ready."""
-    if _must_withdraw(pod, available):
+    if _must_withdraw(pod, available, now):
         return Permit.WITHDRAW
     return Permit.STAGE if pod.ready and _has_permit(pod, Permit.WITHDRAW) else Permit.START
 
 
-def _must_withdraw(pod: AssessedPod, available: Collection[str]) -> bool:
-    """A pod turns unready first, so that clients go to other pods. An unready one stays so."""
+def _must_withdraw(pod: AssessedPod, available: Collection[str], now: datetime) -> bool:
+    """A pod turns unready first, so that clients go to other pods. An unready one stays so.
+
+    A container that restarts makes the pod unready only for a moment. If the pod stopped then, it
+    would be back in its Services during the gap, and the late failure of its probe would reject a
+    good version. That wait is limited, because the probe may allow failures for a long time.
+    """
     if not pod.has_readiness_gate:
         return False
     if not pod.ready:
-        return not _has_permit(pod, Permit.WITHDRAW)
+        may_return = pod.is_unready_despite_probes and is_briefly_unready(pod, now)
+        return may_return or not _has_permit(pod, Permit.WITHDRAW)
     listens = pod.launcher is not None and any(each.sockets for each in pod.launcher.generations)
     return bool(available) and listens

@@ -75,6 +75,24 @@ def test_pod_leaves_its_service_only_if_another_one_is_ready():
         assert [a.permit for a in w.reconcile().actions if isinstance(a, SetPermit)] == [first]
 
 
+@pytest.mark.parametrize(
+    ("despite_probes", "seconds", "permits"),
+    [(True, 10, []), (True, 20, [Permit.START]), (False, 0, [Permit.START])],
+)
+def test_restart_of_a_container_is_not_taken_for_the_withdrawal(despite_probes, seconds, permits):
+    w = stopping(GOOD)
+    w.reconcile()
+    w.reconcile()  # web-2 begins to leave its Service
+    unready = {"ready": False, "readiness_changed": format_time(w.now)}
+    w.put(
+        msgspec.structs.replace(
+            w.find("web-2"), **unready, is_unready_despite_probes=despite_probes
+        )
+    )
+    w.wait(seconds)
+    assert [a.permit for a in w.reconcile().actions if isinstance(a, SetPermit)] == permits
+
+
 def test_no_pod_stops_while_another_member_is_missing():
     w = stopping(GOOD)
     w.reconcile()
