@@ -1539,6 +1539,9 @@ spec:
               awaitsLastPod:
                 type: boolean
                 description: Whether the workload has begun a rolling update whose last pod is not ready yet.
+              knownTemplate:
+                type: string
+                description: 'If the image is followed: the digest of the last pod template that was seen to roll out or to come hot.'
               identitySign:
                 type: string
                 description: 'With overlap Auto: where the app was seen to connect, if that forbids a second process.'

@@ -178,6 +178,9 @@ class RememberedStatus(Wire, frozen=True, kw_only=True):
     rollout: Rollout = Rollout()
     awaits_last_pod: bool = False
     """Whether the workload has begun a rolling update whose last pod is not ready yet."""
+    known_template: str = ""
+    """If the image is followed: the digest of the last pod template that was seen to roll out or
+    to come hot."""
     identity_sign: str = ""
     """With overlap Auto: where the app was seen to connect, if that forbids a second process."""
     injection: InjectionStatus = InjectionStatus()

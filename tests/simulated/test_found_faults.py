@@ -533,6 +533,10 @@ FOUND = (
         "restart-of-a-container-looks-like-the-withdrawal",
         "StatefulSet 5 stateless Image repositories: good set +4 kill-app / 7096",
     ),
+    found(
+        "no-operator-sees-the-rolling-update",
+        "StatefulSet 2 database Image: good before +0 kill-operator / 8332",
+    ),
 )
 
 

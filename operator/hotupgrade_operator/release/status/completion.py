@@ -56,13 +56,14 @@ def is_complete(wanted: Wanted, after: HotUpgradeStatus, plan: Plan, now: dateti
 def awaits_last_pod(wanted: Wanted, after: HotUpgradeStatus, complete: bool) -> bool:
     """As for `kubectl rollout status`, a rolling update ends when its last pod is ready. The
     workload does not show one whose old pods are gone, as with Recreate. If it were forgotten then,
-    a pipeline would succeed with the first of several pods. A stale hold may be the only sign of
-    one, if the controller has replaced the pods while no operator ran."""
+    a pipeline would succeed with the first of several pods. If the controller has replaced the
+    pods while no operator ran, the only sign is an unknown template or a stale hold."""
     before, workload, was = wanted.seen.status, wanted.seen.workload, last_ready_reason(wanted)
     is_new = after.image.refused and (before.image != after.image or was != Reason.UPGRADED)
     has_begun = (complete and bool(is_new)) or was in (Reason.WORKLOAD_ROLLING, Reason.ROLLING_OUT)
     has_old_pods = replaces_pods(wanted) and not workload.only_unobserved
-    is_under_way = has_old_pods or workload.hold.state is HoldState.STALE
+    is_unknown = before.known_template not in ("", workload.template_digest)
+    is_under_way = has_old_pods or is_unknown or workload.hold.state is HoldState.STALE
     goes_on = (before.awaits_last_pod or is_under_way) and not wanted.release.holds_rollout
     # If the watch of pods is late, it still shows the last old pod as ready.
     ready = min(after.ready_pods, workload.ready_pods)
@@ -72,6 +73,14 @@ def awaits_last_pod(wanted: Wanted, after: HotUpgradeStatus, complete: bool) -> 
         is_same_spec = before.observed_generation == wanted.seen.generation
         return has_rolled and is_same_spec and not has_ended
     return (has_begun or goes_on) and not has_ended
+
+
+def known_template(wanted: Wanted, *, has_arrived: bool) -> str:
+    """A held template counts only when the pods have it: a person may end the hold before."""
+    if not wanted.follows_workload:
+        return ""
+    is_held = wanted.release.holds_rollout and not has_arrived
+    return wanted.seen.status.known_template if is_held else wanted.seen.workload.template_digest
 
 
 def replaces_pods(wanted: Wanted) -> bool:

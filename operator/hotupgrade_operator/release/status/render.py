@@ -46,7 +46,7 @@ from hotupgrade_operator.release.status.plain_messages import with_plain_message
 from hotupgrade_operator.release.status.pod_problems import failed_pods
 from hotupgrade_operator.release.status.preflight import preflight
 from hotupgrade_operator.release.status.shares import weights, with_wait
-from hotupgrade_operator.release.status.upgrade_facts import image_version
+from hotupgrade_operator.release.status.upgrade_facts import has_arrived, image_version
 from hotupgrade_operator.release.status.upgrade_records import running
 from hotupgrade_operator.release.status.upgrades import with_upgrades
 from hotupgrade_operator.release.wanted.spec_in_force import encode_spec
@@ -131,6 +131,9 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
         ],
         phase=phase(wanted, plan, contents, complete).value,
         delivery=delivery_status(wanted, after, plan, contents),
+        known_template=completion.known_template(
+            wanted, has_arrived=has_arrived(wanted, plan, after, complete)
+        ),
         data_revision=started_version.data_revision(wanted, after),
         stable_name=_stable_name(after),
         wanted_name=_wanted_name(wanted, after),
