@@ -40,7 +40,9 @@ def boot_config(
     A revision that was made for another image is not started, because the user has rolled out
     something newer. Nor is a revision that the operator does not accept.
     """
-    only_image = BootConfig(on_fetch_failure=spec.new_pods.on_fetch_failure.value)
+    # The image's program may be older than the data, so it is no substitute for a failed fetch.
+    on_failure = OnFetchFailure.WAIT if status.data_revision else spec.new_pods.on_fetch_failure
+    only_image = BootConfig(on_fetch_failure=on_failure.value)
     if follows_workload(spec.artifact):
         return only_image  # the template of a followed workload has the version's image
     revision, version, artifact = status.stable_revision, "", None
@@ -86,15 +88,15 @@ def _starts_with_its_image(
     """Returns whether the pod starts with its own program, and gets the version's image later.
 
     An init container whose image cannot be pulled blocks the pod for ever, which BootImage rules
-    out. But if running pods cannot be upgraded, only new ones can bring the version.
+    out. But if running pods cannot be upgraded, only new ones can bring the version. And if the
+    version may have changed the data, the pod's own program could damage it.
     """
     source = image_source(artifact)
     if source is None:
         return False
-    only_new_pods = bool(
-        status.fallback_revision or status.started.revision or status.image.refused
-    )
+    only_new_pods = status.fallback_revision or status.image.refused
+    must_wait = only_new_pods or status.started.revision or status.data_revision
     boots_image = spec.new_pods.on_fetch_failure is OnFetchFailure.BOOT_IMAGE
     # The pod's node may not be allowed to pull from the repository that has this digest.
     elsewhere = source.ref == status.image.image != name_to_pull(source.ref, status.image.ref)
-    return ((boots_image or elsewhere) and not only_new_pods) or not image_digest(source.ref)
+    return ((boots_image or elsewhere) and not must_wait) or not image_digest(source.ref)

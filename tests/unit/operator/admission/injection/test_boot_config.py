@@ -16,7 +16,7 @@ from hotupgrade_api.resource import (
     Source,
     WorkloadRef,
 )
-from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
+from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus, ResolvedImage
 from hotupgrade_api.revision import revision_of
 from hotupgrade_operator.admission.injection.boot_config import boot_config
 
@@ -91,3 +91,31 @@ def test_container_image_is_booted_if_it_is_known_and_the_pod_may_wait_for_it(
     if image_digest(ref):  # a rolling update brings the version by new pods
         status = msgspec.structs.replace(status, fallback_revision=entry.revision)
         assert boot_config(chosen, status, 1, "app:1").artifact == wanted
+
+
+@pytest.mark.parametrize("has_data", [False, True])
+@pytest.mark.parametrize(
+    ("repository", "on_fetch_failure"),
+    [("mirror/web", OnFetchFailure.WAIT), ("web", OnFetchFailure.BOOT_IMAGE)],
+    ids=["digest-of-another-repository", "boot-image"],
+)
+def test_pod_starts_its_own_program_first_only_if_it_has_no_newer_data(
+    repository, on_fetch_failure, has_data
+):
+    pinned = f"{repository}@sha256:{'5' * 64}"
+    wanted = Artifact(source=Source(oci=OciSource(ref=pinned, path="/app/server")))
+    entry = HistoryEntry(revision=revision_of(wanted), version="2", artifact=wanted, base=BASE)
+    status = HotUpgradeStatus(
+        stable_revision=entry.revision,
+        history=[entry],
+        image=ResolvedImage(ref="web:2", image=pinned, path="/app/server"),
+        data_revision=entry.revision if has_data else "",
+    )
+    chosen = msgspec.structs.replace(spec(), new_pods=NewPods(on_fetch_failure=on_fetch_failure))
+    assert boot_config(chosen, status, 1, "app:1").artifact == (wanted if has_data else None)
+
+
+def test_pod_with_newer_data_waits_for_a_fetch_that_fails():
+    status = msgspec.structs.replace(STATUS, data_revision=revision_of(OLD))
+    boot = boot_config(spec(), status, 1, "app:1")
+    assert (boot.artifact, boot.on_fetch_failure) == (OLD, "Wait")
