@@ -4,6 +4,7 @@ import pytest
 
 from tests.simulation.play import simulate
 from tests.simulation.search import assert_passes
+from tests.stories.player import Player
 from tests.stories.story import Story
 
 
@@ -566,3 +567,12 @@ def test_release_has_the_time_to_upgrade_each_pod_and_then_to_replace_it():
     played = simulate(story).played
     assert not played.faults
     assert "exit status 1" not in played.log
+
+
+def test_new_pod_gets_the_named_version_whose_digest_is_of_another_repository():
+    def with_mirror(world, story, enabled):
+        world.registry.mirror = "mirror.example.com/ledger"
+        return Player(world, story, enabled)
+
+    story = Story.parse("StatefulSet 1 database Path named: good done +0 evict")
+    assert not simulate(story, player_class=with_mirror).played.faults

@@ -31,7 +31,7 @@ FLAWS = {each.value: each for each in (*Flaw, *Defect)}
 
 @dataclass(frozen=True)
 class Image:
-    """program: the content of the ledger's file."""
+    """repository: as the node reports it. program: the content of the ledger's file."""
 
     repository: str
     program: str
@@ -51,7 +51,10 @@ class Image:
 
 
 class Registry:
+    """mirror: another repository that has all images. containerd may report that one instead."""
+
     def __init__(self):
+        self.mirror = ""
         self._images = {AGENT_IMAGE: Image(AGENT_IMAGE.partition(":")[0], "agent")}
 
     def push(self, version, flaw, traits):
@@ -61,7 +64,8 @@ class Registry:
             repository, tag = f"{REGISTRY}/{tag}/ledger", "1"
         image = Image(repository, f"{version} {flaw}")
         name = image.id if Trait.DIGESTS in traits else f"{repository}:{tag}"
-        self._images[name] = self._images[image.digest] = image
+        reported = Image(self.mirror or repository, image.program)
+        self._images[name] = self._images[image.digest] = reported
         return name
 
     def find(self, name):
