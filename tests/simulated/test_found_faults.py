@@ -538,6 +538,11 @@ FOUND = (
         "no-operator-sees-the-rolling-update",
         "StatefulSet 2 database Image: good before +0 kill-operator / 8332",
     ),
+    found(
+        "value-from-before-a-hot-restart-looks-like-that-of-a-webhook",
+        "StatefulSet 1 database Image quota restarts: good before +1 edit; good done +4 edit",
+        is_cheap=True,
+    ),
 )
 
 

@@ -12,8 +12,10 @@ from hotupgrade_operator.objects import admitted_pod
 from hotupgrade_operator.objects.admitted_pod import Admission
 from hotupgrade_operator.objects.kube.dry_run import DryRun, plain_pod
 from hotupgrade_operator.objects.kube.resource import Object, ObjectKey
+from hotupgrade_operator.objects.records import running_env
 from hotupgrade_operator.objects.records.hold import hold_record
 from hotupgrade_operator.objects.template_image import image_of, version_labels, with_version
+from hotupgrade_operator.objects.template_settings import TemplateSettings, with_settings
 from hotupgrade_operator.release.model.observation import Observation
 
 KEPT_SECONDS, AGAIN_SECONDS = 240.0, 10.0
@@ -55,7 +57,7 @@ class AdmissionObserver:
     async def _ask(self, seen: Observation, app: str) -> Admission:
         workload, running = await asyncio.gather(
             self._cluster.dry_runs.workload(seen.namespace, seen.spec.workload_ref),
-            self._running_pod(seen),
+            self._running_pod(seen, app),
         )
         if workload is None or not image_of(workload["spec"]["template"], app):
             return admitted_pod.NOT_ASKED
@@ -85,14 +87,18 @@ class AdmissionObserver:
         is_repeated = found.has_failed and seen.workload.held and not seen.status.in_flight
         return await self._cluster.dry_runs.create(seen.namespace, pod) if is_repeated else found
 
-    async def _running_pod(self, seen: Observation) -> Object | None:
+    async def _running_pod(self, seen: Observation, app: str) -> Object | None:
         """Reads the newest pod if it has the template, as a webhook may skip dry runs."""
         workload, present = seen.workload, [pod for pod in seen.pods if not pod.terminating]
         if not present or workload.rolling or workload.unrollable or workload.hold.is_edited:
             return None
         pod = self._pods.find(seen.namespace, max(present, key=lambda pod: pod.created).name)
         whole = await self._cluster.read_whole_pod(pod) if pod else None
-        return without_injection(whole) if whole else None
+        if not whole:
+            return None
+        # After a hot restart, the spec has the first values. They would look like a webhook's.
+        restarted = TemplateSettings(running_env.read(whole))
+        return with_settings(without_injection(whole), app, restarted)
 
 
 def _former_template(seen: Observation, workload: Object, app: str) -> Object:
