@@ -543,6 +543,11 @@ FOUND = (
         "StatefulSet 1 database Image quota restarts: good before +1 edit; good done +4 edit",
         is_cheap=True,
     ),
+    found(
+        "former-leader-creates-the-pod-of-a-trial-that-has-ended",
+        "Deployment 1 database Image steps: good starting +0 kill-operator; unconfigured failed"
+        " +0 kill-agent +1 evict / 4942 false-error 34 stale-watches 26 two-leaders 25",
+    ),
 )
 
 

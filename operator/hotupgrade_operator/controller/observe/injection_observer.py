@@ -5,6 +5,7 @@ module also decides how often one is made.
 """
 
 import hashlib
+import math
 import re
 from dataclasses import dataclass, field, replace
 
@@ -14,6 +15,7 @@ from hotupgrade_operator.admission.injection.inject import is_injected
 from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.controller.observe.inspection_observer import LATE_SECONDS
 from hotupgrade_operator.controller.short_lived_pods import ShortLivedPods
 from hotupgrade_operator.objects.app_changes import changed_fields
 from hotupgrade_operator.objects.kube.dry_run import DryRun, plain_pod, to_inject
@@ -54,6 +56,7 @@ class InjectionObserver:
         self._settings = settings
         self._memories: dict[ObjectKey, _Memory] = {}
         self._may_have_trial_pod: dict[ObjectKey, bool] = {}
+        self._trial_seen_at: dict[ObjectKey, float] = {}
 
     async def observe(self, seen: Observation) -> InjectionView | None:
         """Raises ApiError."""
@@ -81,10 +84,11 @@ class InjectionObserver:
 
     async def left_trial_pods(self, seen: Observation) -> tuple[str, ...]:
         """Names the pods of trials that have ended. A trial ends in the status first, so a kill or
-        a failed deletion leaves its pod. Raises ApiError."""
-        last = seen.status.injection
+        a failed deletion leaves its pod. A former leader may even create it after that end. Raises
+        ApiError."""
+        last, now = seen.status.injection, clock.monotonic()
         if last.checking == InjectionCheck.TRIAL:
-            self._may_have_trial_pod[seen.key] = True
+            self._may_have_trial_pod[seen.key], self._trial_seen_at[seen.key] = True, now
             return ()
         # After an edit of the spec, the status may no longer show that there was a trial.
         may_have_tried = bool(last.tried_for) or seen.generation > 1
@@ -93,12 +97,14 @@ class InjectionObserver:
         pods = await self._cluster.list_short_lived_pods(seen.namespace, "")
         trials = (pod.metadata for pod in pods if pod.is_trial_of(seen.name))
         left = tuple(each.name for each in trials if not each.deletion_timestamp)
-        self._may_have_trial_pod[seen.key] = bool(left)
+        is_recent = now - self._trial_seen_at.get(seen.key, -math.inf) < LATE_SECONDS
+        self._may_have_trial_pod[seen.key] = bool(left) or is_recent
         return left
 
     def forget(self, key: ObjectKey) -> None:
         self._memories.pop(key, None)
         self._may_have_trial_pod.pop(key, None)
+        self._trial_seen_at.pop(key, None)
 
     async def _after_dry_runs(self, seen: Observation) -> InjectionView:
         """Repeats the dry runs while pods are missing or refused, at growing intervals."""

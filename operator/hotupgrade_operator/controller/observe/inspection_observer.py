@@ -15,7 +15,7 @@ from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.wanted import inspections
 
 DIGEST_SECONDS, TAG_SECONDS = 3600.0, 10.0  # how long a result is shared
-# A former leader may still create a pod after the status has ended the inspection.
+# A former leader may still create a pod after the status has ended the inspection or the trial.
 LATE_SECONDS = 5.0
 
 
