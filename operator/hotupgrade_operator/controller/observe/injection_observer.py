@@ -5,7 +5,6 @@ module also decides how often one is made.
 """
 
 import hashlib
-import math
 import re
 from dataclasses import dataclass, field, replace
 
@@ -14,6 +13,7 @@ from hotupgrade_api.injection_status import InjectionCheck
 from hotupgrade_operator.admission.injection.inject import is_injected
 from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
+from hotupgrade_operator.clients.expiring import Expiring
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.controller.observe.inspection_observer import LATE_SECONDS
 from hotupgrade_operator.controller.short_lived_pods import ShortLivedPods
@@ -56,7 +56,7 @@ class InjectionObserver:
         self._settings = settings
         self._memories: dict[ObjectKey, _Memory] = {}
         self._may_have_trial_pod: dict[ObjectKey, bool] = {}
-        self._trial_seen_at: dict[ObjectKey, float] = {}
+        self._recent_trials = Expiring[bool](LATE_SECONDS)  # by the HotUpgrade's UID
 
     async def observe(self, seen: Observation) -> InjectionView | None:
         """Raises ApiError."""
@@ -86,25 +86,25 @@ class InjectionObserver:
         """Names the pods of trials that have ended. A trial ends in the status first, so a kill or
         a failed deletion leaves its pod. A former leader may even create it after that end. Raises
         ApiError."""
-        last, now = seen.status.injection, clock.monotonic()
+        last = seen.status.injection
         if last.checking == InjectionCheck.TRIAL:
-            self._may_have_trial_pod[seen.key], self._trial_seen_at[seen.key] = True, now
+            self._may_have_trial_pod[seen.key] = True
+            self._recent_trials.put(seen.uid, value=True)
             return ()
         # After an edit of the spec, the status may no longer show that there was a trial.
         may_have_tried = bool(last.tried_for) or seen.generation > 1
         if not (seen.can_follow and self._may_have_trial_pod.setdefault(seen.key, may_have_tried)):
             return ()
+        is_recent = self._recent_trials.get(seen.uid)
         pods = await self._cluster.list_short_lived_pods(seen.namespace, "")
         trials = (pod.metadata for pod in pods if pod.is_trial_of(seen.name))
         left = tuple(each.name for each in trials if not each.deletion_timestamp)
-        is_recent = now - self._trial_seen_at.get(seen.key, -math.inf) < LATE_SECONDS
-        self._may_have_trial_pod[seen.key] = bool(left) or is_recent
+        self._may_have_trial_pod[seen.key] = bool(left or is_recent)
         return left
 
     def forget(self, key: ObjectKey) -> None:
         self._memories.pop(key, None)
         self._may_have_trial_pod.pop(key, None)
-        self._trial_seen_at.pop(key, None)
 
     async def _after_dry_runs(self, seen: Observation) -> InjectionView:
         """Repeats the dry runs while pods are missing or refused, at growing intervals."""
