@@ -13,10 +13,10 @@ from pathlib import Path
 import pytest
 
 from hotupgrade_api import pod_layout as layout
-from tests.functional.launcher.gap.pod_network import POD_IP, pod_network
 from tests.functional.launcher.gap.stop_first import answer
 from tests.functional.launcher.kept_pod import CLIENT, USER, Pod, started
 from tests.functional.launcher.launcher_pair import children
+from tests.functional.launcher.pod_network import POD_IP, pod_network
 from tests.functional.launcher_process import DEADLINE_SECONDS, until
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can make the namespaces")

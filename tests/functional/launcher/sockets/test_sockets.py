@@ -1,6 +1,7 @@
 """Unmodified servers with several listeners, or on unusual addresses."""
 
 import json
+import os
 import socket
 import sys
 from pathlib import Path
@@ -8,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.functional.launcher.odd import QUICK, reported, upgrade
+from tests.functional.launcher.pod_network import pod_network
 from tests.functional.launcher_process import (
     LauncherProcess,
     Load,
@@ -145,7 +147,11 @@ def test_excluded_port_is_not_handed_over(tmp_path: Path) -> None:
         assert versions(f"http://127.0.0.1:{port}/") == {"v2"}
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can make a network namespace")
+@pod_network()
 def test_mptcp_listener_becomes_a_plain_tcp_one(tmp_path: Path) -> None:
+    # Some kernels have it off by default. The setting holds only for the test's own namespace.
+    Path("/proc/sys/net/mptcp/enabled").write_text("1")
     port = free_port()
     script = (
         "import socket\n"
