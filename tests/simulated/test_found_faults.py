@@ -548,6 +548,11 @@ FOUND = (
         "Deployment 1 database Image steps: good starting +0 kill-operator; unconfigured failed"
         " +0 kill-agent +1 evict / 4942 false-error 34 stale-watches 26 two-leaders 25",
     ),
+    found(
+        "one-leader-ends-the-hold-while-another-rejects-the-version",
+        "Deployment 3 stateless Image webhook: good; fails-once starting +0.3 edit +1 evict"
+        " / 1450 two-leaders 62",
+    ),
 )
 
 

@@ -17,7 +17,7 @@ from hotupgrade_api.resource_status import (
     RememberedStatus,
     ResolvedImage,
 )
-from hotupgrade_api.upgrade_record import Result, UpgradeRecord
+from hotupgrade_api.upgrade_record import Method, Result, UpgradeRecord
 from hotupgrade_operator.release.model.causes import Why
 from hotupgrade_operator.release.model.condition import ConditionType, PreflightCheck, Reason
 from hotupgrade_operator.release.model.delivery import Cause
@@ -36,6 +36,8 @@ class Memory(RememberedStatus, frozen=True, kw_only=True):
     images_since_stable: tuple[tuple[str, str], ...]  # with their start times, the newest first
     has_open_release: bool
     hold_obstacles: dict[str, Why]  # by image: what has ended its hold, until its rollout begins
+    # The last rejection came after the decision to end the hold for a rolling update.
+    rejection_follows_end_of_hold: bool
     # From status.failedPods, by the pod's name. Beyond 20 pods, a pod's time begins only when
     # another one has left the list.
     unreachable_since: dict[str, str]
@@ -50,12 +52,13 @@ class Memory(RememberedStatus, frozen=True, kw_only=True):
     def of(cls, status: HotUpgradeStatus) -> Self:
         records = _with_started_image(status)
         stable = [each.image for each in records if each.result == Result.STABLE]
+        rejected = [each for each in records if each.result == Result.REJECTED]
         recent = takewhile(lambda each: each.result != Result.STABLE, reversed(records))
         return cls(
             **_remembered(status),
             released_images=frozenset(each.image for each in records if each.image),
             unproven_images=frozenset(e.image for e in records if e.result != Result.STABLE),
-            once_rejected=frozenset(e.revision for e in records if e.result == Result.REJECTED),
+            once_rejected=frozenset(each.revision for each in rejected),
             last_stable_image=stable[-1] if stable else "",
             images_since_stable=tuple((e.image, e.started_at) for e in recent if e.image),
             has_open_release=any(not each.result for each in records[-1:]),
@@ -64,6 +67,9 @@ class Memory(RememberedStatus, frozen=True, kw_only=True):
                 for each in records[-1:]
                 if each.reason == Cause.REQUIRES_RESTART.value and not (each.result or each.method)
             },
+            rejection_follows_end_of_hold=any(
+                each.cause and each.method == Method.HOT for each in rejected[-1:]
+            ),
             unreachable_since=_failed_since(status, Cause.UNREACHABLE),
             not_injected_since=_failed_since(status, Cause.NOT_INJECTED),
             image_unavailable_since=_stalled_since(status, Reason.IMAGE_UNAVAILABLE),

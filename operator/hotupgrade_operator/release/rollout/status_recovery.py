@@ -16,6 +16,7 @@ from hotupgrade_api.stop_first import StartedVersion
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.release.model import history
 from hotupgrade_operator.release.model.agent_activity import is_failed
+from hotupgrade_operator.release.model.condition import DECIDED
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.revisions import entry, last_accepted
 from hotupgrade_operator.release.model.stability import is_stable
@@ -103,9 +104,13 @@ def _forget_other_image(wanted: Wanted, memory: Memory) -> Memory:
     known = entry(memory, memory.rejected_revision)
     images = {container.image for container in wanted.seen.workload.containers}
     was_halted = memory.started.revision == memory.rejected_revision  # an edit may be its fix
-    if known and known.image in images and not (wanted.release.holds_rollout or was_halted):
-        return memory  # a user ended the hold: pods run the rejected image
-    return history.without_rejection(memory)
+    if not (known and known.image in images) or wanted.release.holds_rollout or was_halted:
+        return history.without_rejection(memory)
+    # A pod has failed while the end of the hold was on its way, as from a former leader. The
+    # rolling update counts. Otherwise its success would be reported as a rollback forever.
+    if memory.rejection_follows_end_of_hold and known.reason not in DECIDED:
+        return history.without_rejection(memory)
+    return memory  # a user ended the hold: pods run the rejected image
 
 
 def _retry_after_edit(wanted: Wanted, memory: Memory) -> Memory:

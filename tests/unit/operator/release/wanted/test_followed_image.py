@@ -152,6 +152,32 @@ def test_pods_that_run_a_rejected_image_are_not_ready_until_a_user_accepts_it():
     assert w.condition("Ready") == ("True", "Upgraded")
 
 
+@pytest.mark.parametrize(
+    ("ended_by", "ready"),
+    [("operator", ("True", "Upgraded")), ("user", ("False", "ProbeFailed"))],
+)
+def test_a_failure_does_not_outlast_a_rolling_update_that_was_decided_before_it(ended_by, ready):
+    w = upgraded()
+    w.registry["app:3"] = digest(5)
+    w.set_image("app:3")
+    until_started(w)
+    if ended_by == "operator":
+        w.change_hold(is_edited=True)
+        held = w.seen.workload
+        w.reconcile()
+        assert not w.seen.workload.held
+        w.seen = replace(w.seen, workload=held)  # that write has not arrived yet
+    w.fail(w.find("web-0"))
+    w.reconcile()
+    assert w.condition("Ready") == ("False", "ProbeFailed")
+    assert w.seen.workload.held
+    w.release(upgraded=False)
+    while w.roll_one():
+        w.reconcile()
+    w.settle()
+    assert w.condition("Ready") == ready
+
+
 def test_the_next_image_is_not_stalled_while_it_is_checked():
     w = rejected()
     w.set_image("app:4")
