@@ -553,6 +553,11 @@ FOUND = (
         "Deployment 3 stateless Image webhook: good; fails-once starting +0.3 edit +1 evict"
         " / 1450 two-leaders 62",
     ),
+    found(
+        "rebooted-pod-holds-a-version-that-has-become-stable-without-it",
+        "Deployment 3 stateless Path digests: good set +4 scale-up +4 reboot +0.3 undo"
+        " / 1494 false-error 3",
+    ),
 )
 
 

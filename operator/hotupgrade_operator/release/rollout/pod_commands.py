@@ -101,7 +101,9 @@ def roll_back(
     for pod, standing in standings:
         target = stable_target(memory, pod)
         may = may_start(wanted, memory, pod, standing, target, now)
-        if may and (pod.name not in obstacles or not (pod.ready or alone)):
+        if standing is Standing.PROCESS_HELD:
+            actions += _complete_stable(pod)
+        elif may and (pod.name not in obstacles or not (pod.ready or alone)):
             actions += start_with_room(wanted, memory, pod, target, holds_process=False)
     return actions
 
@@ -109,7 +111,7 @@ def roll_back(
 def stop_other_upgrades(
     wanted: Wanted, memory: Memory, target: Target, standings: Standings
 ) -> list[PodAction]:
-    """Rolls back upgrades to another revision, except those to the stable one."""
+    """Rolls back upgrades to another revision. Those to the stable one are completed."""
     message = f"replaced by version {target.version or target.revision}"
     actions: list[PodAction] = []
     for pod, standing in standings:
@@ -119,12 +121,19 @@ def stop_other_upgrades(
         if progress.state is PodState.RETURNING:
             continue  # its old process has ended
         if progress.revision == stable_target(memory, pod).revision:
-            continue
-        if surge.goes_back_side_by_side(wanted, pod):
+            actions += _complete_stable(pod)
+        elif surge.goes_back_side_by_side(wanted, pod):
             actions.append(Promote(pod, progress.id, progress.revision))
         else:
             actions.append(RollBack(pod, progress.id, progress.revision, message))
     return actions
+
+
+def _complete_stable(pod: AssessedPod) -> list[PodAction]:
+    """A revision can become stable while a pod that has begun its upgrade is absent, as during a
+    reboot. That pod would hold its new process forever, and get no other version."""
+    progress = pod.progress if holds_process(pod) else None
+    return [Promote(pod, progress.id, progress.revision)] if progress else []
 
 
 def _stop_in_order(wanted: Wanted) -> bool:

@@ -8,8 +8,10 @@ import pytest
 from hotupgrade_api.agent_messages import FailureReason, PodState
 from hotupgrade_api.resource import Step, Strategy
 from hotupgrade_api.resource_status import Phase
+from hotupgrade_api.revision import revision_of
 from hotupgrade_operator.features.plan import make_plan
 from hotupgrade_operator.release.model.actions import RollBack, SetWeight, StartUpgrade
+from tests.worlds.examples import SECOND
 from tests.worlds.stepwise import (
     FOREVER,
     NEW,
@@ -91,6 +93,28 @@ def test_pod_created_after_the_upgrade_gets_the_stable_revision_without_steps() 
     w.seen = replace(w.seen, pods=(*w.seen.pods, born))
     (start,) = (a for a in w.reconcile().actions if isinstance(a, StartUpgrade))
     assert (start.pod.name, start.hold) == ("web-9", False)
+
+
+@pytest.mark.parametrize("is_aborted", [False, True])
+def test_pod_that_was_absent_completes_the_stable_revision_during_the_next_release(is_aborted):
+    w = stepwise(set_weight(10))
+    run(w)
+    held = w.find("web-0")
+    w.put(msgspec.structs.replace(held, started=False, ready=False, agent=None))
+    w.wait(WINDOW)
+    run(w)
+    assert w.seen.status.stable_revision == NEW
+    w.apply(msgspec.structs.replace(w.seen.spec, artifact=SECOND))
+    run(w)
+    if is_aborted:
+        w.request("abort/1")
+        run(w)
+    w.put(held)
+    run(w)
+    assert w.find("web-0").agent.committed_revision == NEW
+    w.wait(WINDOW)
+    run(w)
+    assert w.revisions() == {NEW if is_aborted else revision_of(SECOND)}
 
 
 @pytest.mark.parametrize("killed_after", range(30))
