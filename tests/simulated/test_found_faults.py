@@ -558,6 +558,11 @@ FOUND = (
         "Deployment 3 stateless Path digests: good set +4 scale-up +4 reboot +0.3 undo"
         " / 1494 false-error 3",
     ),
+    found(
+        "last-replica-is-briefly-unready-while-the-other-one-is-missing",
+        "StatefulSet 2 database Path quota: unconfigured starting +0 kill-kubelet +0 kill-kubelet"
+        " / 3824",
+    ),
 )
 
 

@@ -97,7 +97,8 @@ class OrphanCleanup:
             if not pod.is_being_restored  # its successor would start on half of the files
             if pod.first_image != image_of(template, pod.record.container)
         )
-        stopped = {pod.name: pod.uid for pod in safe_to_delete(unready, seen, clock.now())}
+        chosen = safe_to_delete(unready, seen, workload["spec"].get("replicas", 1), clock.now())
+        stopped = {pod.name: pod.uid for pod in chosen}
         try:
             await rollout.replace_pods(hot_upgrade[0], stateful_set, hold, stopped)
         except ApiError as error:

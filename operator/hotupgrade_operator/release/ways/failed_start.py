@@ -17,7 +17,7 @@ The kubelet goes on trying. Whenever the version becomes healthy, the release go
 with HotOnly, and outside a hold: the operator may not delete it then.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from datetime import datetime
 from typing import TypeVar
 
@@ -100,7 +100,7 @@ def replacements(
             if p.is_down or p.is_stopping_first or started.includes(p.name) or p.name in restored
         )
         pods = [p for p in touched if wanted.delivery.rules.is_ordered and not _is_fresh(wanted, p)]
-        pods = safe_to_delete(pods, wanted.pods, now)
+        pods = safe_to_delete(pods, wanted.pods, wanted.delivery.rules.replicas, now)
     elif goes_back:
         pods = [pod for pod in pods if _keeps_failing(wanted, pod) and _may_be_deleted(wanted, pod)]
     else:
@@ -116,14 +116,16 @@ def may_be_down(pod: PodObservation, started: StartedVersion, upgraded_at: str) 
 
 
 def safe_to_delete(
-    unready: Iterable[AnyPod], every: Iterable[PodObservation], now: datetime
+    unready: Iterable[AnyPod], every: Sequence[PodObservation], replicas: int, now: datetime
 ) -> list[AnyPod]:
     """Chooses among the unready pods that would keep a StatefulSet from rolling after its hold.
 
     A kubelet that restarts reports all its pods as unready, and their deletion would take a quorum
-    down. So if several pods are unavailable, those stay that may still serve.
+    down. So if several pods are unavailable, those stay that may still serve. A pod whose successor
+    has not been created yet is unavailable too.
     """
-    are_several = sum(pod.is_ending or not pod.ready for pod in every) > 1
+    available = sum(pod.ready and not pod.is_ending for pod in every)
+    are_several = max(replicas, len(every)) - available > 1
     return [pod for pod in unready if not (are_several and _may_still_serve(pod, now))]
 
 

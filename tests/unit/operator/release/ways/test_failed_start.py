@@ -167,6 +167,15 @@ def test_edit_keeps_the_pods_that_a_restarted_kubelet_has_just_reported_as_unrea
     assert (w.created_pods, w.releases) == (deleted, [False])
 
 
+def test_edit_keeps_a_briefly_unready_pod_while_the_other_replica_is_missing():
+    w = starting(2)
+    first = replace(w.seen.pods[0], ready=False, readiness_changed=format_time(w.now))
+    w.seen = dataclasses.replace(w.seen, pods=(first,))
+    w.change_hold(is_edited=True)
+    w.reconcile()
+    assert (w.created_pods, w.releases) == (0, [False])
+
+
 @pytest.mark.parametrize("image", ["app:1", "app:3"])
 @pytest.mark.parametrize("pods", [1, 2])
 def test_undo_or_another_image_replaces_the_broken_pod(image, pods):
