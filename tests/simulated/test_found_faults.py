@@ -563,6 +563,11 @@ FOUND = (
         "StatefulSet 2 database Path quota: unconfigured starting +0 kill-kubelet +0 kill-kubelet"
         " / 3824",
     ),
+    found(
+        "status-asks-to-delete-a-pod-that-got-the-crashing-version-hot",
+        "StatefulSet 1 database Path steps named: broken failed +4 scale-up +2 kill-app"
+        " / 4574 two-leaders 3 stale-watches 18 miss-webhook 5",
+    ),
 )
 
 

@@ -291,7 +291,8 @@ class Player:
 
     def _lacks_fix(self, pod: Object) -> bool:
         """Whether its label hides that it has another version than its successor would get."""
-        if f"{pod['metadata']['name']}: it was created with" in ready_message(self.site):
+        name, said = pod["metadata"]["name"], ready_message(self.site)
+        if f"{name}: it was created with" in said or f"{name} crashes with an earlier" in said:
             return True
         started = status_of(self.site).get("started", {}).get("revision", "")
         own = record_of(pod).revision
