@@ -3,6 +3,7 @@
 import contextlib
 import fcntl
 import os
+import select
 import signal
 import subprocess
 from collections.abc import Iterator
@@ -38,6 +39,10 @@ class Pipe:
                     os.write(self.writer, b" " * size)
         fcntl.fcntl(self.writer, fcntl.F_SETFL, flags)
 
+    def read_now(self) -> str:
+        has_input = select.select([self.reader], [], [], 0)[0]
+        return os.read(self.reader, 1 << 20).decode().strip() if has_input else ""
+
     def read_to_the_end(self) -> str:
         os.close(self.writer)
         with open(self.reader, encoding="utf-8", closefd=False) as lines:
@@ -62,6 +67,9 @@ def logging_to(log: Pipe, folder: Path, port: int) -> Iterator[subprocess.Popen[
         try:
             until("it listens", lambda: listens("127.0.0.1", port))
             yield process
+        except AssertionError as error:
+            error.add_note(f"exit status: {process.poll()}; unread log: {log.read_now()}")
+            raise
         finally:
             process.kill()
 

@@ -10,7 +10,16 @@ import threading
 import time
 from pathlib import Path
 
-from serving import HOST, VERSION, accept, answer, behaviour, bound, report
+from serving import (
+    HOST,
+    VERSION,
+    accept,
+    accept_and_handle_signals,
+    answer,
+    behaviour,
+    bound,
+    report,
+)
 
 Address = tuple[str, int] | str
 NOBODY = 65534
@@ -201,6 +210,4 @@ def calls_itself_at_stop(port: int, file: Path) -> None:
         answer(client)
 
     signal.signal(signal.SIGTERM, lambda *_: threading.Thread(target=leave).start())
-    listener.listen(128)
-    while True:
-        threading.Thread(target=serve, args=(listener.accept()[0],)).start()
+    accept_and_handle_signals(listener, serve)

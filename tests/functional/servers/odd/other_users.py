@@ -7,7 +7,16 @@ import sys
 import threading
 from pathlib import Path
 
-from serving import HOST, VERSION, accept, accept_from, behaviour, bound, report
+from serving import (
+    HOST,
+    VERSION,
+    accept,
+    accept_and_handle_signals,
+    accept_from,
+    behaviour,
+    bound,
+    report,
+)
 
 
 @behaviour
@@ -57,7 +66,7 @@ def removes_path_as_nobody(_: int, file: Path) -> None:
     listener.bind(str(path))
     path.chmod(0o777)
     become_nobody()
-    accept(listener)
+    accept_and_handle_signals(listener)
 
 
 def become_nobody() -> None:

@@ -10,7 +10,7 @@ import threading
 from pathlib import Path
 
 from filtered import ALLOW, KILL, LOAD_NUMBER, install, unless
-from serving import HOST, VERSION, accept, behaviour, bound, report
+from serving import HOST, VERSION, accept, accept_and_handle_signals, behaviour, bound, report
 
 
 @behaviour
@@ -91,4 +91,4 @@ def reports_start_and_signals(port: int, file: Path) -> None:
     names = [name for name in os.environ if not name.startswith("PYTEST")]
     descriptors = len(list(Path("/proc/self/fd").iterdir()))
     report(file, [status, limits, sorted(names), descriptors, str(Path.cwd())])
-    accept(bound(port))
+    accept_and_handle_signals(bound(port))

@@ -6,10 +6,11 @@ import select
 import signal
 import socket
 import threading
+import time
 from pathlib import Path
 
 from listeners import joined
-from serving import VERSION, accept, behaviour, bound, report, wait_for
+from serving import VERSION, accept, behaviour, bound, report, wait_for, wait_for_input
 
 
 @behaviour
@@ -76,7 +77,8 @@ def socket_named_after_process(port: int, file: Path) -> None:
 
     signal.signal(signal.SIGTERM, end)
     threading.Thread(target=accept, args=(bound(port),), daemon=True).start()
-    signal.pause()
+    while True:
+        time.sleep(0.2)  # see wait_for_input
 
 
 @behaviour
@@ -109,4 +111,5 @@ def keeps_files(port: int, file: Path) -> None:
     signal.signal(signal.SIGTERM, end)
     threading.Thread(target=accept, args=(bound(port),), daemon=True).start()
     while True:
+        wait_for_input(datagrams)
         report(file, datagrams.recv(999).decode() + VERSION)

@@ -2,6 +2,7 @@
 
 import json
 import os
+import select
 import socket
 import sys
 import threading
@@ -51,6 +52,22 @@ def accept_from(listener: socket.socket) -> None:
     while True:
         connection, _ = listener.accept()
         threading.Thread(target=answer, args=(connection,)).start()
+
+
+def wait_for_input(own: socket.socket) -> None:
+    """Python runs a signal's handler only between calls. If the signal arrives just before a call
+    blocks, the handler would not run until the next client comes. So each wait is short."""
+    while not select.select([own], [], [], 0.2)[0]:
+        pass
+
+
+def accept_and_handle_signals(
+    listener: socket.socket, serve: Callable[[socket.socket], None] = answer
+) -> None:
+    listener.listen(128)
+    while True:
+        wait_for_input(listener)
+        threading.Thread(target=serve, args=(listener.accept()[0],)).start()
 
 
 def wait_for(file: Path) -> None:

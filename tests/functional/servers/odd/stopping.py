@@ -8,7 +8,17 @@ import sys
 import time
 from pathlib import Path
 
-from serving import ANSWER, HOST, VERSION, accept, answer, behaviour, bound, report
+from serving import (
+    ANSWER,
+    HOST,
+    VERSION,
+    accept,
+    accept_and_handle_signals,
+    answer,
+    behaviour,
+    bound,
+    report,
+)
 
 
 @behaviour
@@ -71,7 +81,7 @@ def finishes_requests(port: int, file: Path) -> None:
         sys.exit()  # waits for the threads that answer
 
     signal.signal(signal.SIGTERM, stop)
-    accept(bound(port))
+    accept_and_handle_signals(bound(port))
 
 
 @behaviour
@@ -83,7 +93,7 @@ def reports_niceness(port: int, file: Path) -> None:
         os._exit(0)
 
     signal.signal(signal.SIGTERM, stop)
-    accept(bound(port))
+    accept_and_handle_signals(bound(port))
 
 
 @behaviour
@@ -96,4 +106,4 @@ def closes_listener_at_stop(port: int, _: Path) -> None:
         sys.exit()
 
     signal.signal(signal.SIGTERM, stop)
-    accept(listener)
+    accept_and_handle_signals(listener)
