@@ -75,8 +75,8 @@ def test_no_story_ends_worse_than_in_plain_kubernetes(stage, request):
     if enabled:
         request.getfixturevalue("operator")
     LOGS.mkdir(parents=True, exist_ok=True)
-    verdicts, ended = Counter[Verdict](), []
-    for result in results(stage, stories, enabled, number("AT_ONCE", AT_ONCE)):
+    verdicts, ended, at_once = Counter[Verdict](), [], number("AT_ONCE", AT_ONCE)
+    for result in results(stage, stories, enabled, at_once):
         print(result, flush=True)
         (LOGS / f"{result.name}.log").write_text(result.log)
         verdicts[result.verdict] += 1
@@ -84,6 +84,7 @@ def test_no_story_ends_worse_than_in_plain_kubernetes(stage, request):
     print(*(f"{each}: {verdicts[each]}" for each in Verdict), f"logs: {LOGS}", sep="; ")
     if enabled and number("COMPARE", 0):
         # The simulation lacks the kills that a story gets from the others.
-        alone = (e for e in ended if isinstance(e.story, Story) and not e.story.disturbs_others)
-        compare_with_simulation(stage, list(alone))
+        releases = (each for each in ended if isinstance(each.story, Story))
+        alone = [each for each in releases if at_once == 1 or not each.story.disturbs_others]
+        compare_with_simulation(stage, alone)
     assert not verdicts[Verdict.FAILED]

@@ -142,6 +142,36 @@ def test_undo_to_a_version_that_fails_in_a_new_pod_may_be_rolled_back():
     assert not played.faults
 
 
+@pytest.mark.parametrize(
+    ("story", "answers", "kept"),
+    [
+        ("StatefulSet 1 stateless Path: broken done +0 kill-kubelet", "[v3]", 1),
+        (
+            "StatefulSet 3 stateless Path quota webhook digests: slow set +2 restore",
+            "[v2, v2, v2]",
+            0,
+        ),
+        ("Deployment 1 migration Image repositories: hangs-once", "[v2]", 0),
+        (
+            "DaemonSet 1 stateless Image webhook steps: good starting +1 kill-agent "
+            "+0.3 kill-kubelet; good starting +0.6 release",
+            "[v4]",
+            1,
+        ),
+        (
+            "StatefulSet 2 database Image steps digests: good starting +0 lose-sandbox +0 reboot",
+            "[v2, v2]",
+            2,
+        ),
+        ("DaemonSet 1 stateless Path webhook: broken failed +4 reboot", "[v3]", 1),
+    ],
+)
+def test_story_has_the_outcome_that_it_had_on_a_real_cluster(story, answers, kept):
+    """These differed on an overloaded machine. Timing decides some, so one of five counts."""
+    played = (simulate(Story.parse(f"{story} / {timing}")).played for timing in range(5))
+    assert (answers, kept, {}) in ((str(list(p.answers)), p.kept, p.faults) for p in played)
+
+
 def test_failing_story_is_shrunk_to_its_cause():
     # A HotUpgrade must not name a version with scope Image, so the release is refused.
     failed = judged(Story.parse("Deployment 1 stateless Image quota named: good / 1 false-error 1"))
