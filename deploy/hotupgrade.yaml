@@ -18,9 +18,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -62,9 +62,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   maxUnavailable: 1  # not minAvailable, which would block the drain of a node if there is one replica
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -86,9 +86,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 automountServiceAccountToken: false  # the pods of the Deployment enable it
 
 ---
@@ -2656,9 +2656,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 rules:
 - apiGroups: [hotupgrade.io]
   resources: [hotupgrades]
@@ -2757,9 +2757,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -2783,9 +2783,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-view: "true"
@@ -2808,9 +2808,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -2832,9 +2832,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 rules:
 - apiGroups: [""]
   resources: [secrets]
@@ -2871,9 +2871,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -2895,9 +2895,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   selector:
     app.kubernetes.io/name: "hotupgrade"
@@ -2925,9 +2925,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   replicas: 2
   revisionHistoryLimit: 3
@@ -2949,9 +2949,9 @@ spec:
         app.kubernetes.io/instance: "hotupgrade"
         app.kubernetes.io/component: operator
         app.kubernetes.io/part-of: hotupgrade
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "0.4.0"
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: hotupgrade-0.3.0
+        helm.sh/chart: hotupgrade-0.4.0
       annotations:
         consul.hashicorp.com/connect-inject: "false"
         linkerd.io/inject: disabled
@@ -2977,7 +2977,7 @@ spec:
         matchLabelKeys: [pod-template-hash]
       containers:
       - name: operator
-        image: "registry.example.com/hotupgrade/operator:0.3.0"
+        image: "registry.example.com/hotupgrade/operator:0.4.0"
         env:
         - name: HOTUPGRADE_OPERATOR_NAMESPACE
           valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
@@ -2986,7 +2986,7 @@ spec:
         - name: HOTUPGRADE_OPERATOR_POD_LABELS
           value: app.kubernetes.io/name=hotupgrade,app.kubernetes.io/instance=hotupgrade,app.kubernetes.io/component=operator
         - name: HOTUPGRADE_OPERATOR_AGENT_IMAGE
-          value: "registry.example.com/hotupgrade/agent:0.3.0"
+          value: "registry.example.com/hotupgrade/agent:0.4.0"
         - name: HOTUPGRADE_OPERATOR_AGENT_PULL_POLICY
           value: IfNotPresent
         - name: HOTUPGRADE_OPERATOR_AGENT_PULL_SECRETS
@@ -3091,9 +3091,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
   annotations:
     # Otherwise AKS edits each namespaceSelector, and Helm 4 reports a conflict at the next upgrade.
     admissions.enforcer/disabled: "true"
@@ -3200,9 +3200,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -3259,9 +3259,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -3417,9 +3417,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -3486,9 +3486,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -3534,9 +3534,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   failurePolicy: Ignore  # the pods of other workloads must also start without the CRD
   paramKind: {apiVersion: hotupgrade.io/v1alpha1, kind: HotUpgrade}
@@ -3594,9 +3594,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -3726,9 +3726,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -3870,9 +3870,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -3926,9 +3926,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4025,9 +4025,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4125,9 +4125,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4205,9 +4205,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4261,9 +4261,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   failurePolicy: Ignore  # an error must not keep the pods of other workloads from starting
   paramKind: {apiVersion: apps/v1, kind: Deployment}
@@ -4318,9 +4318,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   failurePolicy: Ignore  # an error must not keep the pods of other workloads from starting
   paramKind: {apiVersion: apps/v1, kind: ReplicaSet}
@@ -4374,9 +4374,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   failurePolicy: Ignore  # an error must not keep the pods of other workloads from starting
   paramKind: {apiVersion: apps/v1, kind: StatefulSet}
@@ -4430,9 +4430,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   failurePolicy: Ignore  # an error must not keep the pods of other workloads from starting
   paramKind: {apiVersion: apps/v1, kind: DaemonSet}
@@ -4485,9 +4485,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4550,9 +4550,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4626,9 +4626,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4691,9 +4691,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4758,9 +4758,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4799,9 +4799,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   failurePolicy: Ignore
   paramKind: {apiVersion: apps/v1, kind: Deployment}
@@ -4826,9 +4826,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   failurePolicy: Ignore
   paramKind: {apiVersion: apps/v1, kind: ReplicaSet}
@@ -4853,9 +4853,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   failurePolicy: Ignore
   paramKind: {apiVersion: apps/v1, kind: StatefulSet}
@@ -4880,9 +4880,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   failurePolicy: Ignore
   paramKind: {apiVersion: apps/v1, kind: DaemonSet}
@@ -4908,9 +4908,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4964,9 +4964,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   policyName: hotupgrade-analysis-authors
   validationActions: [Deny, Audit]
@@ -4982,9 +4982,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   policyName: hotupgrade-authors
   validationActions: [Deny, Audit]
@@ -5000,9 +5000,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   policyName: hotupgrade-operator-horizontal-pod-autoscalers
   validationActions: [Deny, Audit]
@@ -5018,9 +5018,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   policyName: hotupgrade-operator-scaled-objects
   validationActions: [Deny, Audit]
@@ -5036,9 +5036,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   policyName: hotupgrade-operator-data
   validationActions: [Deny, Audit]
@@ -5057,9 +5057,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   policyName: hotupgrade-operator-images
   validationActions: [Deny, Audit]
@@ -5075,9 +5075,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   policyName: hotupgrade-operator-inspections
   validationActions: [Deny, Audit]
@@ -5093,9 +5093,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   policyName: hotupgrade-operator-network-policies
   validationActions: [Deny, Audit]
@@ -5111,9 +5111,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   policyName: hotupgrade-operator-pods
   validationActions: [Deny, Audit]
@@ -5129,9 +5129,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   policyName: hotupgrade-operator-workloads
   validationActions: [Deny, Audit]
@@ -5147,9 +5147,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   policyName: hotupgrade-operator-replica-sets
   validationActions: [Deny, Audit]
@@ -5165,9 +5165,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   policyName: hotupgrade-operator-resize
   validationActions: [Deny, Audit]
@@ -5183,9 +5183,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   policyName: hotupgrade-operator-deployment-restored
   validationActions: [Deny, Audit]
@@ -5204,9 +5204,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   policyName: hotupgrade-operator-replicaset-restored
   validationActions: [Deny, Audit]
@@ -5227,9 +5227,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   policyName: hotupgrade-operator-statefulset-restored
   validationActions: [Deny, Audit]
@@ -5248,9 +5248,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   policyName: hotupgrade-operator-daemonset-restored
   validationActions: [Deny, Audit]
@@ -5269,9 +5269,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   policyName: hotupgrade-operator-virtual-services
   validationActions: [Deny, Audit]
@@ -5287,9 +5287,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   policyName: hotupgrade-operator-destination-rules
   validationActions: [Deny, Audit]
@@ -5305,9 +5305,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   policyName: hotupgrade-operator-http-routes
   validationActions: [Deny, Audit]
@@ -5323,9 +5323,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   policyName: hotupgrade-operator-services
   validationActions: [Deny, Audit]
@@ -5341,9 +5341,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   policyName: hotupgrade-operator-secrets
   validationActions: [Deny, Audit]
@@ -5360,9 +5360,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   policyName: hotupgrade-watch-deployment.hotupgrade.hotupgrade-system
   validationActions: [Audit]
@@ -5379,9 +5379,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   policyName: hotupgrade-watch-replicaset.hotupgrade.hotupgrade-system
   validationActions: [Audit]
@@ -5398,9 +5398,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   policyName: hotupgrade-watch-statefulset.hotupgrade.hotupgrade-system
   validationActions: [Audit]
@@ -5417,9 +5417,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   policyName: hotupgrade-watch-daemonset.hotupgrade.hotupgrade-system
   validationActions: [Audit]
@@ -5435,9 +5435,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
+    helm.sh/chart: hotupgrade-0.4.0
 spec:
   policyName: hotupgrade-operator-webhook
   validationActions: [Deny, Audit]
