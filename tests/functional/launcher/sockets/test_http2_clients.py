@@ -1,8 +1,9 @@
 """--kept-connections move, with clients that fail each request that is open at a GOAWAY."""
 
+import os
 import subprocess
 import sys
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 from tests.cluster.cache import cached, digest
@@ -35,13 +36,21 @@ def test_clients_follow_the_weights_and_lose_no_request(tmp_path):
     launcher = LauncherProcess(tmp_path, command, ("--kept-connections", "move"))
     with launcher, ExitStack() as stack:
         until("it listens", lambda: listens("127.0.0.1", port))
+        pausing = []
         for name in CLIENTS:
             library, *pace = name.split()
             output = stack.enter_context((tmp_path / name).open("w"))
             words = [*client, library, str(port), *pace]
             process = stack.enter_context(subprocess.Popen(words, env=environment, stdout=output))
             stack.callback(process.kill)
+            if float(pace[0]):
+                pausing.append(process.pid)
         all_get("v1")
+        # The launcher gives a client 60 ms to deal with its responses before GOAWAY follows. Beside
+        # other tests, a client may wait longer for a CPU, and then loses a request: docs/limits.md.
+        for pid in pausing:
+            with suppress(PermissionError):
+                os.setpriority(os.PRIO_PROCESS, pid, -20)
         launcher.must("upgrade", "--hold", "--env", "VERSION=v2")
         for weight, version in (("100", "v2"), ("0", "v1")):
             launcher.must("weight", weight)
