@@ -15,7 +15,7 @@ import yaml
 from bench.fleet.kubernetes_api import OPERATOR, KubernetesApi
 from bench.fleet.workloads import NAMESPACE
 from tests.cluster import binaries, control_plane, pki
-from tests.cluster.api import Api
+from tests.cluster.api import Api, ApiUnreachable
 from tests.cluster.inside import api_ready, etcd_healthy
 from tests.cluster.layout import API_PORT, NODE_ADDRESS, Layout
 from tests.cluster.process import Components
@@ -52,7 +52,7 @@ async def kubernetes_api(folder: Path) -> AsyncIterator[KubernetesApi]:
         _start(layout, components)
         _apply(layout)
         admin = Api(layout.kubeconfig("admin"))
-        components.wait("HotUpgrades served", lambda: bool(admin.get(SERVED)), "kube-apiserver")
+        components.wait("HotUpgrades served", lambda: _is_served(admin), "kube-apiserver")
         context = ssl.create_default_context(cafile=str(layout.pki / "ca.crt"))
         context.load_cert_chain(layout.pki / "admin.crt", layout.pki / "admin.key")
         async with aiohttp.ClientSession(
@@ -75,6 +75,13 @@ def _start(layout: Layout, components: Components) -> None:
     components.start(control_plane.api_server(layout, audited))
     admin = Api(layout.kubeconfig("admin"))
     components.wait("the API server ready", lambda: api_ready(admin), "kube-apiserver")
+
+
+def _is_served(admin: Api) -> bool:
+    try:
+        return bool(admin.get(SERVED))
+    except ApiUnreachable:  # it answers with 429 until it has filled its cache for a new CRD
+        return False
 
 
 def _apply(layout: Layout) -> None:
