@@ -8,8 +8,8 @@ from tests.stories.player import Player
 from tests.stories.story import Story
 
 
-def found(name, text, *, is_cheap=False):
-    return pytest.param(text, id=name, marks=() if is_cheap else pytest.mark.long)
+def found(name, text):
+    return pytest.param(text, id=name)
 
 
 FOUND = (
@@ -84,7 +84,7 @@ FOUND = (
         "Deployment 4 stateless Path quota stop-first digests: broken starting +0 kill-kubelet"
         " +0 reboot / 7666 stale-watches 40 false-error 12 false-error 1",
     ),
-    found("replaced-twice", "StatefulSet 1 migration Path steps: good", is_cheap=True),
+    found("replaced-twice", "StatefulSet 1 migration Path steps: good"),
     found(
         "failure-of-the-named-version-before",
         "Deployment 4 stateless Path quota named: fails-once starting +0 release / 7788",
@@ -541,7 +541,6 @@ FOUND = (
     found(
         "value-from-before-a-hot-restart-looks-like-that-of-a-webhook",
         "StatefulSet 1 database Image quota restarts: good before +1 edit; good done +4 edit",
-        is_cheap=True,
     ),
     found(
         "former-leader-creates-the-pod-of-a-trial-that-has-ended",
@@ -588,7 +587,6 @@ def test_pipeline_waits_for_a_crashing_pod_that_is_about_to_be_replaced():
     assert "exit status 1" not in played.log
 
 
-@pytest.mark.long
 def test_release_has_the_time_to_upgrade_each_pod_and_then_to_replace_it():
     story = Story.parse(
         "StatefulSet 4 migration Image quota steps: slow set +0.6 kill-agent +0 scale-to-zero"
