@@ -240,8 +240,6 @@ test-publish: cluster-build  ## pushes a signed release to a registry on loopbac
 	$(BIN)/python -m tests.e2e.published $(PUBLISHED)
 	HOTUPGRADE_PUBLISHED=$(PUBLISHED) $(IN_CLUSTER) -m pytest tests/e2e/test_tutorial.py -m '' --tb=short
 
-test-release: test-publish  ## is the former name of test-publish
-
 race: $(VENV)/stamp  ## runs the functional tests with Go's race detector in the launcher; needs a C compiler
 	RACE=1 $(BIN)/pytest -m '' tests/functional --ignore tests/functional/launcher/windows -k 'launcher or agent or pools or chat' --numprocesses 4 --dist loadfile $(ARGS)
 

@@ -30,24 +30,17 @@ from typing import Annotated
 import msgspec
 
 from hotupgrade_api.artifact import Artifact
-from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.handoff import Handoff
 from hotupgrade_api.health import Health, Startup
 from hotupgrade_api.init_run import InitRuns
-from hotupgrade_api.launcher_messages import Base, Id, LauncherStatus
-from hotupgrade_api.pod_state import FINAL, PodState
+from hotupgrade_api.launcher_commands import Id
+from hotupgrade_api.launcher_status import Base, LauncherStatus
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.restart import Configuration, ObjectChanges
 from hotupgrade_api.scalars import Bytes, Percent, Seconds, UnixSeconds
 from hotupgrade_api.stop_first import Permit, ServicePorts, StopFirst, StopProgress
 from hotupgrade_api.twin import Launchers, Role
 from hotupgrade_api.wire import Wire
-
-__all__ = [
-    "AUDIENCE", "FINAL", "AgentError", "AgentErrorCode", "AgentStatus", "BootConfig",
-    "FailureReason", "HealthDefault", "OwnerUpdate", "PermitRequest", "PodState", "Progress",
-    "PromoteRequest", "ReachAnswer", "ReachRequest", "RollbackRequest", "TargetedCommand",
-    "TrustUpdate", "UpgradeCommand", "WeightRequest", "trust_digest",
-]  # fmt: skip
 
 AUDIENCE = "hotupgrade.io/agent"
 

@@ -1,7 +1,7 @@
 """Webhook -> boot and agent: what a new pod runs."""
 
 from hotupgrade_api.artifact import Artifact
-from hotupgrade_api.launcher_messages import Base
+from hotupgrade_api.launcher_status import Base
 from hotupgrade_api.wire import Wire
 
 

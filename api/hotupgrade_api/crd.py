@@ -7,18 +7,10 @@ import yaml
 
 from hotupgrade_api import documented, resource
 from hotupgrade_api.analysis import AnalysisTemplateSpec
-from hotupgrade_api.crd_rules import FORMS, KEPT, NAME_RULE, RULES, Rules, Schema
-from hotupgrade_api.handoff import ADDRESS
-from hotupgrade_api.resource import HotUpgradeSpec
+from hotupgrade_api.crd_rules import NAME_RULE, RULES, Rules, Schema
 from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_api.structural_schema import structural
-
-# Other programs import these names from here.
-__all__ = [
-    "ADDRESS", "COLUMNS", "FORMS", "HEAD", "HotUpgradeSpec", "HotUpgradeStatus", "KEEP", "KEPT",
-    "NAME_RULE", "RULES", "Rules", "Schema", "TAIL", "WIDE", "definition", "render",
-    "structural", "template_definition",
-]  # fmt: skip
 
 HEAD = """{{- /* written by `make crd` from api/hotupgrade_api; change the types */}}
 {{- if .Values.crds.enabled }}

@@ -11,8 +11,9 @@ from collections.abc import Collection
 
 from msgspec.structs import replace
 
-from hotupgrade_api.agent_messages import AgentStatus, FailureReason, PodState
-from hotupgrade_api.launcher_messages import LauncherStatus, TakenBack, UpgradeState, UpgradeStatus
+from hotupgrade_api.agent_messages import AgentStatus, FailureReason
+from hotupgrade_api.launcher_status import LauncherStatus, TakenBack, UpgradeState, UpgradeStatus
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.twin import Launchers, Pairing, Part
 
 PARAMETER = "reasons"

@@ -7,50 +7,11 @@ command that was already carried out gets the same answer again. Durations are i
 
 from enum import StrEnum
 
-from hotupgrade_api.launcher_commands import (
-    Id,
-    KeepCommand,
-    LauncherCommand,
-    LauncherHandoff,
-    ProbeCommand,
-    Program,
-    PromoteCommand,
-    ReexecCommand,
-    ReopenCommand,
-    ResumeCommand,
-    RetireCommand,
-    RollbackCommand,
-    StartCommand,
-    StatusCommand,
-    WaitCommand,
-    WeightCommand,
-)
 from hotupgrade_api.launcher_status import (
     VERSION,
-    Base,
     LauncherStatus,
-    Mode,
-    ProbeMark,
-    ProcessGeneration,
-    ProcessState,
-    SocketStatus,
-    Steering,
-    TakenBack,
-    UpgradeState,
-    UpgradeStatus,
 )
-from hotupgrade_api.scalars import Percent
 from hotupgrade_api.wire import Wire
-
-# Other programs import these names from here.
-__all__ = [
-    "Base", "Id", "LauncherAnswer", "LauncherCommand", "LauncherError", "LauncherErrorCode",
-    "LauncherHandoff", "LauncherStatus", "MAX_LINE", "Mode", "Percent", "ProbeMark",
-    "ProcessGeneration", "ProcessState", "Program", "PromoteCommand", "ReexecCommand",
-    "ReopenCommand", "RetireCommand", "RollbackCommand", "SocketStatus", "StartCommand",
-    "StatusCommand", "Steering", "TakenBack", "UpgradeState", "UpgradeStatus", "VERSION",
-    "WaitCommand", "WeightCommand", "Wire", "ProbeCommand", "KeepCommand", "ResumeCommand",
-]  # fmt: skip
 
 MAX_LINE = 1 << 20
 

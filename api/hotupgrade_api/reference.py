@@ -12,6 +12,18 @@ from hotupgrade_api import (
     resource_status,
     spec,
 )
+from hotupgrade_api.boot_config import BootConfig
+from hotupgrade_api.launcher_commands import (
+    ProbeCommand,
+    PromoteCommand,
+    ReexecCommand,
+    ReopenCommand,
+    RollbackCommand,
+    StartCommand,
+    StatusCommand,
+    WaitCommand,
+    WeightCommand,
+)
 
 NOTE = "<!-- written by `make reference` from the types; change those -->\n"
 UNIONS: dict[str, list[type]] = {
@@ -32,18 +44,18 @@ UNIONS: dict[str, list[type]] = {
         agent_messages.TrustUpdate,
         agent_messages.OwnerUpdate,
         agent_messages.AgentError,
-        agent_messages.BootConfig,
+        BootConfig,
     ],
     "launcher-protocol.md": [
-        launcher_messages.StatusCommand,
-        launcher_messages.StartCommand,
-        launcher_messages.ReopenCommand,
-        launcher_messages.ReexecCommand,
-        launcher_messages.ProbeCommand,
-        launcher_messages.WeightCommand,
-        launcher_messages.PromoteCommand,
-        launcher_messages.RollbackCommand,
-        launcher_messages.WaitCommand,
+        StatusCommand,
+        StartCommand,
+        ReopenCommand,
+        ReexecCommand,
+        ProbeCommand,
+        WeightCommand,
+        PromoteCommand,
+        RollbackCommand,
+        WaitCommand,
         launcher_messages.LauncherAnswer,
     ],
 }

@@ -2,24 +2,17 @@
 
 from enum import StrEnum
 
-from hotupgrade_api.analysis_status import MetricPhase, MetricStatus
+from hotupgrade_api.analysis_status import MetricStatus
+from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.image_status import ImageConfig, ResolvedImage, StableImage
 from hotupgrade_api.injection_status import InjectionStatus
-from hotupgrade_api.launcher_messages import Base
+from hotupgrade_api.launcher_status import Base
 from hotupgrade_api.notifications import UnsentMessage
 from hotupgrade_api.pod_connections import PodConnections
-from hotupgrade_api.resource import Artifact
 from hotupgrade_api.restart import Restart
 from hotupgrade_api.stop_first import GapStatus, StartedVersion
 from hotupgrade_api.upgrade_record import FailureLog, UpgradeRecord
 from hotupgrade_api.wire import Wire
-
-# Other programs import these names from here.
-__all__ = [
-    "Condition", "DeliveryStatus", "DeliveryWay", "FailedPod", "HistoryEntry", "HotUpgradeStatus",
-    "MetricPhase", "MetricStatus", "Phase", "PreflightFinding", "PreflightLevel", "ResolvedImage",
-    "RememberedStatus", "Rollout", "StableImage", "Weights",
-]  # fmt: skip
 
 
 class Phase(StrEnum):

@@ -24,7 +24,8 @@ path below STORE_MEMORY_PATH instead, if the pod has that volume.
 """
 
 from hotupgrade_api.artifact import Artifact
-from hotupgrade_api.launcher_messages import Base, Program
+from hotupgrade_api.launcher_commands import Program
+from hotupgrade_api.launcher_status import Base
 from hotupgrade_api.pod_layout import LAUNCHER_FILE, PROBE_FILE
 from hotupgrade_api.wire import Wire
 

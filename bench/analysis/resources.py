@@ -11,7 +11,7 @@ import random
 from collections.abc import Iterator
 
 from hotupgrade_api.analysis import ProcessComparison
-from hotupgrade_api.launcher_messages import ProcessGeneration, ProcessState
+from hotupgrade_api.launcher_status import ProcessGeneration, ProcessState
 from hotupgrade_operator.features.analysis import processes
 from hotupgrade_operator.features.analysis.evaluation import Outcome
 from hotupgrade_operator.features.analysis.processes import PodSample

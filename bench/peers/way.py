@@ -11,8 +11,8 @@ from typing import Protocol
 
 from bench.peers.usage import ended
 from hotupgrade_agent.probe.probe_socket import marked
-from hotupgrade_api.launcher_messages import ProbeMark
-from hotupgrade_api.resource import Health
+from hotupgrade_api.health import Health
+from hotupgrade_api.launcher_status import ProbeMark
 from tests.functional.launcher.launcher_commands import Commands
 from tests.functional.launcher_process import LauncherProcess
 

@@ -8,8 +8,9 @@ from hotupgrade_agent.install import RESTORED, install, programs, report
 from hotupgrade_agent.settings import Settings
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade.failure import Failed
-from hotupgrade_api.agent_messages import BootConfig, FailureReason
+from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.artifact import IMAGE_REVISION, Artifact
+from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.plain_text import plain
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.store_records import RevisionRecord

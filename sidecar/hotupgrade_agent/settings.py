@@ -10,7 +10,8 @@ from typing import TypeVar
 import msgspec
 
 from hotupgrade_api import pod_layout as layout
-from hotupgrade_api.agent_messages import BootConfig, HealthDefault
+from hotupgrade_api.agent_messages import HealthDefault
+from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.log_lines import LOG_FORMATS, log_to_stderr
 from hotupgrade_api.proxies import Proxies
 from hotupgrade_api.restart import WatchedObject

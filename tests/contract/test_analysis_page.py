@@ -6,9 +6,9 @@ from pathlib import Path
 import msgspec
 import yaml
 
-from hotupgrade_api.analysis import ProcessComparison, RankTest
-from hotupgrade_api.resource import Analysis, Metric, Step
-from hotupgrade_api.resource_status import MetricPhase
+from hotupgrade_api.analysis import Analysis, Metric, ProcessComparison, RankTest
+from hotupgrade_api.analysis_status import MetricPhase
+from hotupgrade_api.strategy import Step
 from hotupgrade_operator.features.analysis.evaluation import STABLE, UPDATE
 from hotupgrade_operator.features.analysis.queries import VARIABLES
 from hotupgrade_operator.features.analysis.validation import analysis_problem

@@ -6,11 +6,41 @@ import msgspec
 import pytest
 
 from hotupgrade_api import launcher_messages as m
+from hotupgrade_api.artifact import Artifact, HttpSource, Source
 from hotupgrade_api.handoff import KeptConnections
 from hotupgrade_api.image_copy import ImageCopy
-from hotupgrade_api.launcher_commands import GiveCommand
-from hotupgrade_api.launcher_status import ProbeOutcome
-from hotupgrade_api.resource import Artifact, HttpSource, Source
+from hotupgrade_api.launcher_commands import (
+    GiveCommand,
+    KeepCommand,
+    LauncherCommand,
+    LauncherHandoff,
+    ProbeCommand,
+    Program,
+    PromoteCommand,
+    ReexecCommand,
+    ReopenCommand,
+    ResumeCommand,
+    RetireCommand,
+    RollbackCommand,
+    StartCommand,
+    StatusCommand,
+    WaitCommand,
+    WeightCommand,
+)
+from hotupgrade_api.launcher_status import (
+    Base,
+    LauncherStatus,
+    Mode,
+    ProbeMark,
+    ProbeOutcome,
+    ProcessGeneration,
+    ProcessState,
+    SocketStatus,
+    Steering,
+    TakenBack,
+    UpgradeState,
+    UpgradeStatus,
+)
 from hotupgrade_api.store_records import RevisionRecord
 from hotupgrade_api.twin import ContainerVersion, Pairing, Part, Role
 
@@ -18,16 +48,16 @@ GOLDEN = Path(__file__).parent / "golden/launcher"
 SHA = "a" * 64
 LIBRARIES = {"libc.so.6": SHA}
 VARIABLES = {"RELEASE": "2"}
-PROGRAM = m.Program(
+PROGRAM = Program(
     file="/store/blobs/a/server",
     sha256=SHA,
     replaces="server.jar",
     libraries=LIBRARIES,
     variables=VARIABLES,
 )
-GENERATION = m.ProcessGeneration(
+GENERATION = ProcessGeneration(
     number=2,
-    state=m.ProcessState.SERVING,
+    state=ProcessState.SERVING,
     pid=7,
     revision="r2",
     version="2",
@@ -36,16 +66,16 @@ GENERATION = m.ProcessGeneration(
     started_at=1.5,
     rss_bytes=4096,
     sockets=[
-        m.SocketStatus(
+        SocketStatus(
             address="0.0.0.0:8080",
             slots=[1, 2],
             probe_path="/run/.app.sock.hotupgrade-1",
-            steering=m.Steering.NAME,
+            steering=Steering.NAME,
             queued=3,
             unix_datagram=True,
         )
     ],
-    probe=m.ProbeMark(tos=172, ttl=2),
+    probe=ProbeMark(tos=172, ttl=2),
     exit="signal SIGSEGV",
     says="400 users",
     reloading=True,
@@ -61,14 +91,14 @@ GENERATION = m.ProcessGeneration(
     start_cpu_seconds=0.25,
 )
 MESSAGES: dict[str, msgspec.Struct] = {
-    "command-status": m.StatusCommand(measure=True),
-    "command-start": m.StartCommand(
+    "command-status": StatusCommand(measure=True),
+    "command-start": StartCommand(
         upgrade="u1",
         revision="r2",
         version="2",
         program=PROGRAM,
         env={"A": "b"},
-        handoff=m.LauncherHandoff(
+        handoff=LauncherHandoff(
             ready_timeout_seconds=1.5,
             drain_seconds=2.5,
             lame_duck_seconds=3.5,
@@ -89,22 +119,20 @@ MESSAGES: dict[str, msgspec.Struct] = {
         unless_serving=True,
     ),
     "command-give": GiveCommand(),
-    "command-keep": m.KeepCommand(upgrade="u1", handoff=m.LauncherHandoff(max_wait_seconds=5.5)),
-    "command-resume": m.ResumeCommand(upgrade="u1"),
-    "command-probe": m.ProbeCommand(upgrade="u1", exec=["check", "-q"], timeout_seconds=1.5),
-    "command-weight": m.WeightCommand(upgrade="u1", weight=0),
-    "command-retire": m.RetireCommand(upgrade="u1"),
-    "command-promote": m.PromoteCommand(upgrade="u1"),
-    "command-rollback": m.RollbackCommand(
-        upgrade="u1", reason=m.TakenBack.PROBE_FAILED, message="why"
-    ),
-    "command-reopen": m.ReopenCommand(),
-    "command-reexec": m.ReexecCommand(file="/store/launcher", sha256=SHA),
-    "command-wait": m.WaitCommand(after=3, timeout_seconds=1.5),
+    "command-keep": KeepCommand(upgrade="u1", handoff=LauncherHandoff(max_wait_seconds=5.5)),
+    "command-resume": ResumeCommand(upgrade="u1"),
+    "command-probe": ProbeCommand(upgrade="u1", exec=["check", "-q"], timeout_seconds=1.5),
+    "command-weight": WeightCommand(upgrade="u1", weight=0),
+    "command-retire": RetireCommand(upgrade="u1"),
+    "command-promote": PromoteCommand(upgrade="u1"),
+    "command-rollback": RollbackCommand(upgrade="u1", reason=TakenBack.PROBE_FAILED, message="why"),
+    "command-reopen": ReopenCommand(),
+    "command-reexec": ReexecCommand(file="/store/launcher", sha256=SHA),
+    "command-wait": WaitCommand(after=3, timeout_seconds=1.5),
     "answer": m.LauncherAnswer(
-        status=m.LauncherStatus(
+        status=LauncherStatus(
             sequence=4,
-            mode=m.Mode.TRANSPARENT,
+            mode=Mode.TRANSPARENT,
             reason="why",
             hot_capable=False,
             launcher_version="1",
@@ -113,17 +141,17 @@ MESSAGES: dict[str, msgspec.Struct] = {
             no_listener=True,
             revision="r2",
             version="2",
-            base=m.Base(image="app:1", sha256=SHA),
+            base=Base(image="app:1", sha256=SHA),
             superseded="because",
             stopping=True,
             restarts=1,
             generations=[GENERATION],
-            upgrade=m.UpgradeStatus(
+            upgrade=UpgradeStatus(
                 id="u1",
-                state=m.UpgradeState.ROLLED_BACK,
+                state=UpgradeState.ROLLED_BACK,
                 revision="r2",
                 generation=2,
-                reason=m.TakenBack.EXITED,
+                reason=TakenBack.EXITED,
                 message="m",
                 listen_ms=1.5,
                 flip_ms=2.5,
@@ -134,7 +162,7 @@ MESSAGES: dict[str, msgspec.Struct] = {
                 gap_ms=5.5,
                 waited=6,
             ),
-            beside=[m.UpgradeStatus(id="u0", state=m.UpgradeState.SHIFTED)],
+            beside=[UpgradeStatus(id="u0", state=UpgradeState.SHIFTED)],
             memory_bytes=5,
             memory_limit_bytes=6,
             probed=ProbeOutcome(failure="exit status 1", output="LOADING", reached=True),
@@ -151,7 +179,7 @@ MESSAGES: dict[str, msgspec.Struct] = {
         revision="r2",
         program=PROGRAM,
         version="2",
-        base=m.Base(image="app:1", sha256=SHA),
+        base=Base(image="app:1", sha256=SHA),
         artifact=Artifact(source=Source(http=HttpSource(url="https://a/2")), sha256=SHA),
     ),
     "image-copy": ImageCopy(
@@ -174,5 +202,5 @@ def test_golden_message_is_what_the_type_writes_and_reads(name: str) -> None:
 
 
 def test_every_command_has_a_golden_message() -> None:
-    tags = {kind.__struct_config__.tag for kind in m.LauncherCommand.__args__}
+    tags = {kind.__struct_config__.tag for kind in LauncherCommand.__args__}
     assert {f"command-{tag}" for tag in tags} <= set(MESSAGES)

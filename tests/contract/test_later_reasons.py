@@ -7,15 +7,16 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from hotupgrade_api.agent_messages import AgentStatus, FailureReason, PodState, Progress
+from hotupgrade_api.agent_messages import AgentStatus, FailureReason, Progress
 from hotupgrade_api.later_reasons import NEAREST, QUERY, readable
-from hotupgrade_api.launcher_messages import (
+from hotupgrade_api.launcher_status import (
     LauncherStatus,
     Mode,
     TakenBack,
     UpgradeState,
     UpgradeStatus,
 )
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.twin import Launchers, Pairing, Part, Role
 from tests.contract import surface
 from tests.contract.releases import RELEASED

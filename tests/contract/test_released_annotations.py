@@ -12,7 +12,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from hotupgrade_api.resource import HotUpgradeSpec
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_api.wire import whole
 from hotupgrade_kubectl.objects.pod import Pod
 from hotupgrade_operator.features.routes import original_weights

@@ -10,8 +10,8 @@ import msgspec
 import pytest
 
 from hotupgrade_agent.store import JOURNAL, Store
-from hotupgrade_api.agent_messages import PodState
 from hotupgrade_api.init_run import CONSENT_FILE, RESULTS, container_name
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.stop_first import GAP_FILE, Gap
 from hotupgrade_api.wire import whole
 from hotupgrade_kubectl.objects.pod import Pod

@@ -9,7 +9,7 @@ from pathlib import Path
 import msgspec
 
 from hotupgrade_api.agent_messages import AgentStatus
-from hotupgrade_api.launcher_messages import ProcessGeneration
+from hotupgrade_api.launcher_status import ProcessGeneration
 from hotupgrade_api.pod_layout import AGENT_PORT
 from tests.cluster.layout import host_port
 from tests.e2e.cluster import Cluster

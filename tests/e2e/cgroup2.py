@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from hotupgrade_api.launcher_messages import ProcessState
+from hotupgrade_api.launcher_status import ProcessState
 from tests.cluster.node import RUNC
 from tests.e2e import manifests
 from tests.e2e.agent import generations

@@ -7,8 +7,8 @@ import pytest
 
 from hotupgrade_agent.store import JOURNAL
 from hotupgrade_agent.upgrade.journal import Journal
-from hotupgrade_api.agent_messages import PodState
 from hotupgrade_api.pod_layout import AGENT_PORT, STORE_VOLUME
+from hotupgrade_api.pod_state import PodState
 from tests.e2e.agent import generations
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.cluster import WAIT_SECONDS, Cluster

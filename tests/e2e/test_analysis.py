@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 import pytest
 
+from hotupgrade_api.analysis_status import MetricPhase
 from hotupgrade_api.resource import TEMPLATE_KIND, TEMPLATE_PLURAL
-from hotupgrade_api.resource_status import MetricPhase
 from tests.cluster.layout import NODE_ADDRESS
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.cluster import Object

@@ -2,7 +2,7 @@
 
 import pytest
 
-from hotupgrade_api.launcher_messages import ProcessState
+from hotupgrade_api.launcher_status import ProcessState
 from tests.cluster.node import RUNC
 from tests.e2e.agent import generations
 from tests.e2e.artifacts import Artifacts

@@ -2,8 +2,8 @@
 
 import pytest
 
-from hotupgrade_api.agent_messages import PodState
 from hotupgrade_api.pod_layout import AGENT_PORT
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import Condition
 from hotupgrade_operator.features.network_policies.own_policies import MANAGED_BY, MANAGER
 from tests.cluster.images import names

@@ -2,8 +2,8 @@
 
 import pytest
 
-from hotupgrade_api.agent_messages import PodState
-from hotupgrade_api.launcher_messages import ProcessState
+from hotupgrade_api.launcher_status import ProcessState
+from hotupgrade_api.pod_state import PodState
 from tests.cluster import versions
 from tests.cluster.images.artifacts import other_version
 from tests.cluster.node import RUNC

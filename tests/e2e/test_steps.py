@@ -4,8 +4,8 @@ import time
 
 import pytest
 
-from hotupgrade_api.launcher_messages import ProcessState
-from hotupgrade_api.resource import IMAGE_REVISION
+from hotupgrade_api.artifact import IMAGE_REVISION
+from hotupgrade_api.launcher_status import ProcessState
 from tests.e2e.agent import generations
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.cluster import POLL_SECONDS, Cluster, Object

@@ -6,8 +6,9 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TypeVar
 
+from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
-from hotupgrade_api.resource import ANNOTATION_REQUEST, IMAGE_REVISION, LABEL_HELD
+from hotupgrade_api.resource import ANNOTATION_REQUEST, LABEL_HELD
 from hotupgrade_operator.objects.records.injection_record import record_of
 from hotupgrade_operator.release.rollout.rejection import TURNED_UNREADY
 from hotupgrade_operator.release.status.failure import NONE_LEFT

@@ -5,9 +5,10 @@ from typing import Any
 
 import msgspec
 
-from hotupgrade_api.agent_messages import BootConfig
+from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.injection_record import InjectionRecord
-from hotupgrade_api.resource import ANNOTATION_INJECTED, HotUpgradeSpec, WorkloadRef
+from hotupgrade_api.resource import ANNOTATION_INJECTED
+from hotupgrade_api.spec import HotUpgradeSpec, WorkloadRef
 from hotupgrade_operator.admission.injection.inputs import Injection
 
 WORKLOAD = WorkloadRef(api_version="apps/v1", kind="Deployment", name="web")

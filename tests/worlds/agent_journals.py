@@ -11,8 +11,8 @@ from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_agent.upgrade.journal import Journal, ReturnState, begun
 from hotupgrade_agent.upgrade.refusal import is_known
 from hotupgrade_agent.upgrade.transition import transition
-from hotupgrade_api.agent_messages import FINAL, FailureReason, PodState, UpgradeCommand
-from hotupgrade_api.launcher_messages import (
+from hotupgrade_api.agent_messages import FailureReason, UpgradeCommand
+from hotupgrade_api.launcher_status import (
     LauncherStatus,
     Mode,
     ProcessGeneration,
@@ -20,6 +20,7 @@ from hotupgrade_api.launcher_messages import (
     UpgradeState,
     UpgradeStatus,
 )
+from hotupgrade_api.pod_state import FINAL, PodState
 from hotupgrade_api.stop_first import Permit, StopFirst
 from hotupgrade_api.twin import Role
 from tests.worlds.simulated_pods import SimulatedPods

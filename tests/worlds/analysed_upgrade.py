@@ -3,19 +3,12 @@
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 
+from hotupgrade_api.analysis import Analysis, AnalysisProvider, Metric, Prometheus
+from hotupgrade_api.analysis_status import MetricPhase
 from hotupgrade_api.handoff import Handoff
-from hotupgrade_api.resource import (
-    Analysis,
-    AnalysisProvider,
-    Metric,
-    Pause,
-    Prometheus,
-    Step,
-    StepAnalysis,
-    Strategy,
-)
-from hotupgrade_api.resource_status import Condition, MetricPhase
+from hotupgrade_api.resource_status import Condition
 from hotupgrade_api.revision import revision_of
+from hotupgrade_api.strategy import Pause, Step, StepAnalysis, Strategy
 from hotupgrade_operator.features.analysis.evaluation import Evaluation, Outcome
 from hotupgrade_operator.features.analysis.measurements import due_queries
 from hotupgrade_operator.features.analysis.metric_status import Measurement

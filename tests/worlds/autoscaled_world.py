@@ -7,7 +7,8 @@ from typing import Any
 
 import msgspec
 
-from hotupgrade_api.resource import Artifact, Autoscaling, AutoscalingMode
+from hotupgrade_api.artifact import Artifact
+from hotupgrade_api.spec import Autoscaling, AutoscalingMode
 from hotupgrade_demo.object_store import merge
 from hotupgrade_operator.features.autoscalers.autoscaler import Autoscaler
 from hotupgrade_operator.features.autoscalers.holding import (

@@ -5,16 +5,11 @@ from datetime import UTC, datetime
 import msgspec
 
 from hotupgrade_api.agent_messages import AgentStatus
-from hotupgrade_api.launcher_messages import Base, LauncherStatus, Mode
-from hotupgrade_api.resource import (
-    Artifact,
-    HotUpgradeSpec,
-    HttpSource,
-    Source,
-    WorkloadRef,
-)
+from hotupgrade_api.artifact import Artifact, HttpSource, Source
+from hotupgrade_api.launcher_status import Base, LauncherStatus, Mode
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import program_of, revision_of
+from hotupgrade_api.spec import HotUpgradeSpec, WorkloadRef
 from hotupgrade_operator.objects.kube.pod_template import WorkloadSpec
 from hotupgrade_operator.release.delivery.facts import Facts
 from hotupgrade_operator.release.delivery.table import delivery

@@ -1,6 +1,6 @@
 """Upgrades of a simulated cluster whose HotUpgrade follows the image of its workload."""
 
-from hotupgrade_api.resource import Artifact, OciSource, Source
+from hotupgrade_api.artifact import Artifact, OciSource, Source
 from tests.worlds.image_world import ImageWorld, digest, image_world
 from tests.worlds.world import pod
 

@@ -6,9 +6,10 @@ from datetime import UTC, datetime
 
 import msgspec
 
-from hotupgrade_api.agent_messages import FailureReason, PodState
+from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.artifact import Artifact, OciSource, Source
 from hotupgrade_api.image_copy import Brought
-from hotupgrade_api.resource import Artifact, OciSource, Source
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_operator.objects.kube.pod_template import Container
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.objects.records.image_container import ImageContainer, pull_problem

@@ -6,8 +6,9 @@ from typing import Any
 
 import msgspec
 
-from hotupgrade_api.agent_messages import AgentStatus, PodState, Progress
-from hotupgrade_api.launcher_messages import LauncherStatus, Mode
+from hotupgrade_api.agent_messages import AgentStatus, Progress
+from hotupgrade_api.launcher_status import LauncherStatus, Mode
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.controller.observe.agent_poller import AgentPoller
 from hotupgrade_operator.objects.pod import Pod

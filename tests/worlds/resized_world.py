@@ -6,12 +6,7 @@ from dataclasses import dataclass, field
 import msgspec
 
 from hotupgrade_api.handoff import Handoff, HandoffResources
-from hotupgrade_api.launcher_messages import (
-    LauncherStatus,
-    Mode,
-    ProcessGeneration,
-    ProcessState,
-)
+from hotupgrade_api.launcher_status import LauncherStatus, Mode, ProcessGeneration, ProcessState
 from hotupgrade_operator.objects.records.enlargement import Container, enlarge
 from hotupgrade_operator.release.model.actions import Action, Enlarge, GiveBack, StartUpgrade
 from hotupgrade_operator.release.model.observation import PodObservation

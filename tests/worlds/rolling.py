@@ -2,9 +2,7 @@
 
 import msgspec
 
-from hotupgrade_api.resource import (
-    Artifact,
-)
+from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.revision import revision_of
 from tests.worlds.world import GOOD, World, world
 

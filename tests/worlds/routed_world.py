@@ -5,10 +5,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
-from hotupgrade_api.resource import (
-    Step,
-    Strategy,
-)
+from hotupgrade_api.strategy import Step, Strategy
 from hotupgrade_api.traffic_routing import TrafficRouting
 from hotupgrade_operator.features.routes.observed_route import ObservedRoute, TrafficView
 from hotupgrade_operator.objects.kube.json_patch import Patch

@@ -6,7 +6,8 @@ import msgspec
 
 from hotupgrade_agent.upgrade import events
 from hotupgrade_agent.upgrade.refusal import is_new
-from hotupgrade_api.agent_messages import FailureReason, PodState
+from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_operator.controller.act import agent_commands
 from hotupgrade_operator.features.analysis.templates import checked_analysis
 from hotupgrade_operator.features.plan import NO_VIEWS, Views

@@ -5,8 +5,8 @@ from datetime import datetime
 
 import msgspec
 
-from hotupgrade_api.agent_messages import PodState
-from hotupgrade_api.launcher_messages import LauncherStatus, Mode
+from hotupgrade_api.launcher_status import LauncherStatus, Mode
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
 from tests.worlds.examples import NOW, is_bad

@@ -2,10 +2,10 @@
 
 import msgspec
 
-from hotupgrade_api.agent_messages import PodState
 from hotupgrade_api.handoff import Handoff
-from hotupgrade_api.resource import Pause, Step, Strategy
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.revision import revision_of
+from hotupgrade_api.strategy import Pause, Step, Strategy
 from hotupgrade_operator.release.model.observation import PodObservation
 from tests.worlds.world import GOOD, World, world
 

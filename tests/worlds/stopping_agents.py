@@ -4,7 +4,8 @@ from dataclasses import dataclass, field
 
 from msgspec.structs import replace
 
-from hotupgrade_api.agent_messages import FailureReason, PodState
+from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from tests.worlds.agent_journals import AgentJournals
 from tests.worlds.examples import is_bad

@@ -6,8 +6,8 @@ from dataclasses import replace
 import msgspec
 
 from hotupgrade_api.handoff import Handoff, Overlap
-from hotupgrade_api.launcher_messages import ProcessGeneration, ProcessState, SocketStatus
-from hotupgrade_api.resource import WorkloadRef
+from hotupgrade_api.launcher_status import ProcessGeneration, ProcessState, SocketStatus
+from hotupgrade_api.spec import WorkloadRef
 from hotupgrade_api.strategy import EarlyStart, Strategy
 from hotupgrade_operator.objects.workload_reader import read_workload
 from tests.worlds.image_world import image_world

@@ -7,9 +7,8 @@ import msgspec
 
 from hotupgrade_agent.upgrade.events import Fact, NeedsImage
 from hotupgrade_agent.upgrade.next_action import WITH_NEW_PROCESS
-from hotupgrade_api.agent_messages import PodState
-from hotupgrade_api.artifact import OciScope
-from hotupgrade_api.resource import Artifact, OciSource, Source
+from hotupgrade_api.artifact import Artifact, OciScope, OciSource, Source
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.twin import ANNOTATION_CHANGES, Launchers, Pairing, Part, Role, annotation_of
 from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since

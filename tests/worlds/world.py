@@ -7,8 +7,9 @@ from typing import Any
 
 import msgspec
 
-from hotupgrade_api.resource import Artifact, HotUpgradeSpec
+from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_api.wire import whole
 from hotupgrade_demo.object_store import merge
 from hotupgrade_operator.features.autoscalers.holding import with_held_autoscalers

@@ -11,7 +11,8 @@ from kubernetes.aio import client
 
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.request import Request
-from hotupgrade_api.resource import ANNOTATION_REQUEST, KIND, LABEL_NAME, WorkloadRef
+from hotupgrade_api.resource import ANNOTATION_REQUEST, KIND, LABEL_NAME
+from hotupgrade_api.spec import WorkloadRef
 from hotupgrade_kubectl.client import api_request
 from hotupgrade_kubectl.client.api_request import CannotReach, Forbidden, NotFound, Page, Refused
 from hotupgrade_kubectl.objects.agent_metrics import Processes, read

@@ -6,7 +6,8 @@ from dataclasses import dataclass
 import msgspec
 import yaml
 
-from hotupgrade_api.resource import HotUpgradeSpec, NetworkPolicyMode
+from hotupgrade_api.network_policy import NetworkPolicyMode
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_kubectl.client.api_request import NotFound, Refused
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.lint import network

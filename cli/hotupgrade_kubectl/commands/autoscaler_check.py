@@ -5,7 +5,7 @@ from contextlib import suppress
 import msgspec
 
 from hotupgrade_api.json_input import decode
-from hotupgrade_api.resource import HotUpgradeSpec, WorkloadRef
+from hotupgrade_api.spec import HotUpgradeSpec, WorkloadRef
 from hotupgrade_kubectl.client.api_request import CannotReach, NotFound, dry_run
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_operator.for_plugin import features

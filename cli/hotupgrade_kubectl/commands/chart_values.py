@@ -4,7 +4,7 @@ A user may not be allowed to read the chart's objects. But its admission policie
 """
 
 from hotupgrade_api.artifact import OciScope
-from hotupgrade_api.resource import WorkloadRef
+from hotupgrade_api.spec import WorkloadRef
 from hotupgrade_kubectl.client.api_request import NotFound, Refused, dry_run
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.lint import enabling

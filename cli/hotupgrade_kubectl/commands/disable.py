@@ -13,7 +13,8 @@ import msgspec
 from rich.console import Console
 
 from hotupgrade_api.json_input import decode
-from hotupgrade_api.resource import LABEL_NAME, WorkloadRef
+from hotupgrade_api.resource import LABEL_NAME
+from hotupgrade_api.spec import WorkloadRef
 from hotupgrade_kubectl.client.api_request import Conflict, NotFound
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.command_failed import CommandFailed

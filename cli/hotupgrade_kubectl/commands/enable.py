@@ -18,9 +18,9 @@ from hotupgrade_api.handoff import Overlap
 from hotupgrade_api.image_status import ANNOTATION_COMMAND_FROM, ImageConfig
 from hotupgrade_api.injection_status import TRIAL_SECONDS, InjectionCheck
 from hotupgrade_api.json_input import decode
-from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec, WorkloadRef
+from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_api.resource_status import HotUpgradeStatus, Phase
-from hotupgrade_api.spec import MissedInjection
+from hotupgrade_api.spec import HotUpgradeSpec, MissedInjection, WorkloadRef
 from hotupgrade_kubectl.client import registry
 from hotupgrade_kubectl.client.api_request import NotFound, Refused
 from hotupgrade_kubectl.client.cluster import Cluster

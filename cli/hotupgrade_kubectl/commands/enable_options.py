@@ -9,8 +9,8 @@ import msgspec
 
 from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.handoff import Overlap
-from hotupgrade_api.resource import WorkloadRef
 from hotupgrade_api.scalars import Seconds
+from hotupgrade_api.spec import WorkloadRef
 
 SHORT_NAMES = {"Deployment": "deploy", "StatefulSet": "sts", "DaemonSet": "ds"}
 

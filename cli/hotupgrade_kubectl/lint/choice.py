@@ -11,7 +11,8 @@ import msgspec
 
 from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.handoff import Overlap
-from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec
+from hotupgrade_api.resource import LABEL_NAME
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_kubectl.lint import enabling
 from hotupgrade_kubectl.lint.document import Document, Index
 from hotupgrade_kubectl.lint.enabling import CannotEnable, Object, UnknownContainer

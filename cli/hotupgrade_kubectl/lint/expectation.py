@@ -12,7 +12,7 @@ from functools import lru_cache
 import msgspec
 
 from hotupgrade_api.pod_layout import API_TOKEN_DIR
-from hotupgrade_api.resource import HotUpgradeSpec
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_kubectl.lint.document import Document, Index
 from hotupgrade_operator.for_plugin.manifests import BY_PORT, KUBERNETES
 from hotupgrade_operator.for_plugin.objects import Container, Template, label_selections

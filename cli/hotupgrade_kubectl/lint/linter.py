@@ -14,7 +14,8 @@ import msgspec
 
 from hotupgrade_api import crd
 from hotupgrade_api.analysis import AnalysisTemplateSpec
-from hotupgrade_api.resource import GROUP, KIND, TEMPLATE_KIND, HotUpgradeSpec
+from hotupgrade_api.resource import GROUP, KIND, TEMPLATE_KIND
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_kubectl.lint import (
     kinds,
     object_metadata,

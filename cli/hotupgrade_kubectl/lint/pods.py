@@ -13,7 +13,8 @@ import jsonschema
 import msgspec
 
 from hotupgrade_api.pod_layout import AGENT_PORT, METRICS_PORT
-from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec
+from hotupgrade_api.resource import LABEL_NAME
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_api.structural_schema import structural
 from hotupgrade_kubectl.lint import object_metadata, structure
 from hotupgrade_kubectl.lint.document import Document, Index
@@ -71,7 +72,7 @@ def checked(hot_upgrade: Document, spec: HotUpgradeSpec, rest: Index) -> list[Fi
 
 
 def is_workload(document: Document) -> bool:
-    return document.api_version == objects.APPS and document.kind in objects.HOLD_FIELDS
+    return document.api_version == objects.APPS and document.kind in objects.WORKLOAD_KINDS
 
 
 def is_patch(workload: Document) -> bool:

@@ -12,10 +12,12 @@ from pathlib import PurePosixPath
 import msgspec
 
 from hotupgrade_api.artifact import OciScope
+from hotupgrade_api.network_policy import NetworkPolicyMode
 from hotupgrade_api.pod_layout import AGENT_PORT, METRICS_PORT
-from hotupgrade_api.resource import GROUP, KIND, LABEL_NAME, HotUpgradeSpec, NetworkPolicyMode
+from hotupgrade_api.resource import GROUP, KIND, LABEL_NAME
 from hotupgrade_api.resource_status import DeliveryWay, HotUpgradeStatus, Phase
 from hotupgrade_api.restart import RestartOn
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_kubectl.lint import expectation, network
 from hotupgrade_kubectl.lint.document import Document, Index
 from hotupgrade_operator.for_plugin import manifests, objects

@@ -5,7 +5,8 @@ route. The rules are the operator's own.
 import msgspec
 
 from hotupgrade_api.analysis import AnalysisTemplateSpec
-from hotupgrade_api.resource import GROUP, TEMPLATE_KIND, HotUpgradeSpec
+from hotupgrade_api.resource import GROUP, TEMPLATE_KIND
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_kubectl.lint.document import Document, Index
 from hotupgrade_kubectl.lint.finding import Finding, Path, Severity
 from hotupgrade_operator.for_plugin import features

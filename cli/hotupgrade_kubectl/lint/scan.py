@@ -9,7 +9,8 @@ import msgspec
 
 from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.handoff import Overlap
-from hotupgrade_api.resource import GROUP, LABEL_NAME, HotUpgradeSpec
+from hotupgrade_api.resource import GROUP, LABEL_NAME
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_kubectl.lint import finding, kinds, linter, pods
 from hotupgrade_kubectl.lint.choice import CANNOT_PLAN, Options, planned, workloads_with_specs
 from hotupgrade_kubectl.lint.document import Document, Index

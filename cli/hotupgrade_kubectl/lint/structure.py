@@ -10,7 +10,7 @@ from typing import Any
 
 import jsonschema
 
-from hotupgrade_api.crd import FORMS
+from hotupgrade_api.crd_rules import FORMS
 from hotupgrade_kubectl.lint import plain_scalars
 from hotupgrade_kubectl.lint.finding import Path
 

@@ -4,10 +4,11 @@ from collections.abc import Iterable, Mapping
 
 import msgspec
 
-from hotupgrade_api.artifact import IMAGE_REVISION
+from hotupgrade_api.artifact import IMAGE_REVISION, Artifact
 from hotupgrade_api.json_input import decode
-from hotupgrade_api.resource import ANNOTATION_REQUEST, Artifact, HotUpgradeSpec
+from hotupgrade_api.resource import ANNOTATION_REQUEST
 from hotupgrade_api.resource_status import DeliveryStatus, HotUpgradeStatus, Phase
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_kubectl.objects import older_status
 from hotupgrade_kubectl.objects.staleness import (
     CountedWorkload,

@@ -8,6 +8,7 @@ import msgspec
 from hotupgrade_api import resource
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.pod_layout import AGENT_CONTAINER, METRICS_PORT_NAME
+from hotupgrade_api.spec import WorkloadRef
 from hotupgrade_operator.for_plugin.objects import TEMPLATE_HASH, Owner, is_member, read_record
 
 
@@ -78,7 +79,7 @@ class Pod(msgspec.Struct, frozen=True):
     def version(self) -> str:
         return self.metadata.annotations.version
 
-    def is_of(self, workload: resource.WorkloadRef) -> bool:
+    def is_of(self, workload: WorkloadRef) -> bool:
         """Other pods may have the HotUpgrade's label, too."""
         meta, policy = self.metadata, self.spec.restart_policy
         if meta.labels.revision:  # the operator sets it only on pods of the workload

@@ -5,8 +5,8 @@ from dataclasses import dataclass
 
 import msgspec
 
-from hotupgrade_api.resource import WorkloadRef
 from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_api.spec import WorkloadRef
 from hotupgrade_operator.for_plugin.objects import APPS, KINDS
 from hotupgrade_operator.for_plugin.statuses import ConditionType
 

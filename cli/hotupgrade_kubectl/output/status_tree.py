@@ -8,9 +8,10 @@ from msgspec.structs import replace
 from rich.text import Text
 from rich.tree import Tree
 
+from hotupgrade_api.analysis_status import MetricStatus
 from hotupgrade_api.http_url import without_secrets
-from hotupgrade_api.resource import Step
-from hotupgrade_api.resource_status import Condition, MetricStatus, PreflightLevel
+from hotupgrade_api.resource_status import Condition, PreflightLevel
+from hotupgrade_api.strategy import Step
 from hotupgrade_kubectl.objects.agent_metrics import summary
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.objects.pod import Pod

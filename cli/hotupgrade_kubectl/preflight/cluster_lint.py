@@ -9,8 +9,8 @@ import msgspec
 from kubernetes.aio import client
 
 from hotupgrade_api.json_input import decode
-from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_api.resource_status import PreflightFinding, PreflightLevel
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_kubectl.client.api_request import CannotReach, NotFound
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.command_failed import CommandFailed

@@ -3,8 +3,8 @@ that are possible without the operator."""
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_api.resource_status import PreflightFinding, PreflightLevel
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.objects.pod import Pod
 from hotupgrade_operator.for_plugin.manifests import missing_launcher, preflight_of_template

@@ -10,10 +10,10 @@ from typing import Any, TypeVar
 import msgspec
 
 from hotupgrade_api import clock
-from hotupgrade_api.agent_messages import BootConfig
+from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.handoff import GoBack, Overlap
-from hotupgrade_api.resource import HotUpgradeSpec, WorkloadRef
 from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_api.spec import HotUpgradeSpec, WorkloadRef
 from hotupgrade_operator.admission.holds.recreated_workload import ExistingPod
 from hotupgrade_operator.admission.injection import eligibility, twin_container
 from hotupgrade_operator.admission.injection.boot_config import (

@@ -8,7 +8,8 @@ import msgspec
 
 from hotupgrade_api.analysis import Analysis, AnalysisTemplateSpec
 from hotupgrade_api.pod_layout import AGENT_CONTAINER, AGENT_PORT
-from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec
+from hotupgrade_api.resource import LABEL_NAME
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.admission.injection.inject import inject, without_injection
 from hotupgrade_operator.features.analysis import cel, templates, validation
 from hotupgrade_operator.features.analysis.templates import TemplateError, template_names

@@ -2,12 +2,13 @@
 
 from dataclasses import dataclass, replace
 
-from hotupgrade_api.agent_messages import BootConfig
+from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.image_status import ImageConfig
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.json_input import decode
-from hotupgrade_api.resource import ANNOTATION_INJECTED, HotUpgradeSpec
+from hotupgrade_api.resource import ANNOTATION_INJECTED
 from hotupgrade_api.resource_status import PreflightFinding
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.admission.injection.eligibility import NotInjected, port_conflict
 from hotupgrade_operator.admission.injection.inject import inject
 from hotupgrade_operator.admission.injection.inputs import Injection

@@ -11,11 +11,11 @@ from hotupgrade_operator.objects.kube.node import NODES, NodeObject, kernels_for
 from hotupgrade_operator.objects.kube.ownership import TEMPLATE_HASH, Owner, is_member
 from hotupgrade_operator.objects.kube.pod_template import Container, Template
 from hotupgrade_operator.objects.kube.quantity import parse_quantity
-from hotupgrade_operator.objects.kube.resource import Object, ObjectName, Resource
+from hotupgrade_operator.objects.kube.resource import WORKLOAD_KINDS, Object, ObjectName, Resource
 from hotupgrade_operator.objects.kube.service_mesh import PROXIES
 from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
 from hotupgrade_operator.objects.records import data_version
-from hotupgrade_operator.objects.records.hold import HOLD_FIELDS, HoldState
+from hotupgrade_operator.objects.records.hold import HoldState
 from hotupgrade_operator.objects.records.injection_record import read_record
 from hotupgrade_operator.objects.template_image import HARMLESS_LABELS
 from hotupgrade_operator.objects.workload import Claim, Workload

@@ -5,8 +5,8 @@ from datetime import datetime
 import msgspec
 
 from hotupgrade_api.request import Request
-from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.objects.kube.resource import ObjectKey
 from hotupgrade_operator.release.delivery.facts import Facts
 from hotupgrade_operator.release.delivery.table import delivery, may_roll

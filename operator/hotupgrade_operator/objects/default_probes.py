@@ -8,10 +8,9 @@ from typing import cast
 
 import msgspec
 
-from hotupgrade_api.health import KINDS, Exec, Grpc, Startup
+from hotupgrade_api.health import KINDS, Exec, Grpc, Health, HttpGet, Startup, TcpSocket
 from hotupgrade_api.injection_record import SharedState
 from hotupgrade_api.json_input import decode
-from hotupgrade_api.resource import Health, HttpGet, TcpSocket
 from hotupgrade_api.scalars import Scheme
 from hotupgrade_operator.objects import probe_command
 from hotupgrade_operator.objects.kube.env_expansion import Environment

@@ -11,8 +11,9 @@ import msgspec
 
 from hotupgrade_api.image_status import ANNOTATION_COMMAND_FROM, ImageConfig
 from hotupgrade_api.json_input import decode, decode_or
-from hotupgrade_api.resource import ANNOTATION_REQUEST, HotUpgradeSpec
+from hotupgrade_api.resource import ANNOTATION_REQUEST
 from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.objects.kube.managed_fields import UNKNOWN, Authors, ManagedFields, authors
 from hotupgrade_operator.objects.kube.resource import ObjectKey
 

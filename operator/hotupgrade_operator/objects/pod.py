@@ -9,7 +9,9 @@ from datetime import datetime
 import msgspec
 
 from hotupgrade_api import resource
+from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.pod_layout import AGENT_CONTAINER, AGENT_PORT, AGENT_PORT_NAME
+from hotupgrade_api.spec import WorkloadRef
 from hotupgrade_api.twin import ANNOTATION_APP, ANNOTATION_CHANGES, ANNOTATION_TWIN
 from hotupgrade_operator.objects.boot_problem import (
     NOT_PULLED,
@@ -104,7 +106,7 @@ class Pod(ObjectName, frozen=True, gc=False):
     @property
     def has_had_release(self) -> bool:
         """Returns whether a hot upgrade may have begun in it. Its label alone may be behind."""
-        notes, is_first = self.metadata.annotations, self.revision in ("", resource.IMAGE_REVISION)
+        notes, is_first = self.metadata.annotations, self.revision in ("", IMAGE_REVISION)
         added = any(not each.name.startswith(image_container.COMPARING) for each in self.all_tries)
         is_changed = bool(added or notes.image or notes.image_changes) or not is_first
         is_changed = is_changed or read_record(notes.injected).has_restored_image
@@ -210,12 +212,12 @@ class Pod(ObjectName, frozen=True, gc=False):
             ended,
         )
 
-    def replica_set_to_look_up(self, workload: resource.WorkloadRef) -> str:
+    def replica_set_to_look_up(self, workload: WorkloadRef) -> str:
         template_hash = self.metadata.labels.get(ownership.TEMPLATE_HASH, "")
         owners = self.metadata.owner_references
         return ownership.replica_set_to_look_up(owners, template_hash, workload)
 
-    def belongs_to(self, workload: resource.WorkloadRef, adopted: Collection[str] = ()) -> bool:
+    def belongs_to(self, workload: WorkloadRef, adopted: Collection[str] = ()) -> bool:
         """Returns whether the pod serves for the workload. It does not if it has ended (as after an
         eviction), runs to completion, or was created by another workload."""
         owners, policy = self.metadata.owner_references, self.spec.restart_policy

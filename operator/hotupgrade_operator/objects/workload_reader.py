@@ -16,9 +16,9 @@ from hotupgrade_operator.objects.kube.managed_fields import (
 from hotupgrade_operator.objects.kube.object_references import object_names
 from hotupgrade_operator.objects.kube.ownership import Owner, controller_name
 from hotupgrade_operator.objects.kube.pod_template import WorkloadSpec
-from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.kube.resource import WORKLOAD_KINDS, Object
 from hotupgrade_operator.objects.records import data_version
-from hotupgrade_operator.objects.records.hold import HOLD_FIELDS, read_hold
+from hotupgrade_operator.objects.records.hold import read_hold
 from hotupgrade_operator.objects.records.revision_labels import has_old_pods
 from hotupgrade_operator.objects.records.watched_set import may_have_missed_pod
 from hotupgrade_operator.objects.template_image import digest_without_image
@@ -150,7 +150,7 @@ def _rolling(found: _Object, spec: WorkloadSpec, kind: str) -> bool:
     """Returns whether a rolling update is under way or due, as `kubectl rollout status` decides.
     Pods that the update strategy excludes do not count."""
     status, partition = found.status, spec.update_strategy.rolling_update.partition or 0
-    if kind not in HOLD_FIELDS:
+    if kind not in WORKLOAD_KINDS:
         return False
     if _is_unobserved(found):
         return True
@@ -176,7 +176,7 @@ def _left_behind(status: _Status, spec: WorkloadSpec) -> int:
 
 def _unrollable(spec: WorkloadSpec, kind: str) -> str:
     """Returns why a change of the pod template does not replace every pod, or "" if it does."""
-    if kind not in HOLD_FIELDS:
+    if kind not in WORKLOAD_KINDS:
         return f"a {kind} does not replace its pods"
     if spec.update_strategy.type == "OnDelete":
         return "its updateStrategy is OnDelete; a pod gets the revision only when it is deleted"

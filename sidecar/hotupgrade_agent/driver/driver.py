@@ -24,8 +24,10 @@ from hotupgrade_agent.upgrade.events import Event
 from hotupgrade_agent.upgrade.failure import Failed, advice_for_archive, unexpected
 from hotupgrade_agent.upgrade.journal import Journal, recovered
 from hotupgrade_agent.upgrade.next_action import Action, is_lost, next_action
-from hotupgrade_api.agent_messages import FINAL, FailureReason, PodState
-from hotupgrade_api.launcher_messages import LauncherErrorCode, LauncherStatus
+from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.launcher_messages import LauncherErrorCode
+from hotupgrade_api.launcher_status import LauncherStatus
+from hotupgrade_api.pod_state import FINAL, PodState
 from hotupgrade_api.restart import WatchedObject
 from hotupgrade_api.twin import Role
 

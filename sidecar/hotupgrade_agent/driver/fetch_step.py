@@ -20,7 +20,8 @@ from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.artifact import Artifact, is_whole_image
 from hotupgrade_api.image_copy import copy_name
-from hotupgrade_api.launcher_messages import LauncherStatus, Program
+from hotupgrade_api.launcher_commands import Program
+from hotupgrade_api.launcher_status import LauncherStatus
 from hotupgrade_api.revision import program_of, revision_of
 from hotupgrade_api.store_records import RevisionRecord
 

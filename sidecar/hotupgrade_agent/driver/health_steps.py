@@ -17,7 +17,7 @@ from hotupgrade_agent.upgrade.journal import Journal, rollback_window_left
 from hotupgrade_agent.upgrade.next_action import Action, next_action, with_adopted
 from hotupgrade_agent.upgrade.transition import transition
 from hotupgrade_api.agent_messages import FailureReason
-from hotupgrade_api.launcher_messages import LauncherStatus
+from hotupgrade_api.launcher_status import LauncherStatus
 
 COUNT_SECONDS = 1.0  # between two counts of the connections
 # A port stays proven for so many counts, so that few slow requests do not cause a report each.

@@ -23,7 +23,7 @@ from hotupgrade_api import init_run
 from hotupgrade_api.agent_messages import FailureReason, UpgradeCommand
 from hotupgrade_api.init_run import Consent, InitResult, InitRun
 from hotupgrade_api.json_input import decode
-from hotupgrade_api.launcher_messages import LauncherStatus
+from hotupgrade_api.launcher_status import LauncherStatus
 from hotupgrade_api.revision import program_of
 
 POLL_SECONDS = 0.02

@@ -15,7 +15,8 @@ from hotupgrade_agent.upgrade.keeping import Step
 from hotupgrade_agent.upgrade.pair import Pair
 from hotupgrade_agent.upgrade.stop_first import starts_by_itself
 from hotupgrade_api.agent_messages import FailureReason
-from hotupgrade_api.launcher_messages import LauncherStatus, RollbackCommand
+from hotupgrade_api.launcher_commands import RollbackCommand
+from hotupgrade_api.launcher_status import LauncherStatus
 from hotupgrade_api.twin import Role
 
 

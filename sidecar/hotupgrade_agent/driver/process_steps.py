@@ -17,10 +17,16 @@ from hotupgrade_agent.upgrade.failure import Failed, check_base, conflict
 from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_agent.upgrade.next_action import next_action, serving_process, unfinished_upgrade
 from hotupgrade_agent.upgrade.start_times import first_listener_due, listen_timeout
-from hotupgrade_api import launcher_messages as messages
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.health import Startup
-from hotupgrade_api.launcher_messages import PromoteCommand, RollbackCommand, StartCommand
+from hotupgrade_api.launcher_commands import (
+    PromoteCommand,
+    RetireCommand,
+    RollbackCommand,
+    StartCommand,
+    StatusCommand,
+    WeightCommand,
+)
 from hotupgrade_api.launcher_status import LauncherStatus, UpgradeState
 from hotupgrade_api.store_records import RevisionRecord
 
@@ -43,7 +49,7 @@ class ProcessSteps:
         if command.stop_first is None:
             await self._await_listener(journal, status)
         if command.stop_first is None and command.handoff.checks_overlap:
-            found = await self.launcher.call(messages.StatusCommand(find_lock=True))
+            found = await self.launcher.call(StatusCommand(find_lock=True))
             if found.locked_file:
                 return events.LockFound(found.locked_file)
         await self.upgrade.apply(Fact.STARTING, journal)
@@ -94,7 +100,7 @@ class ProcessSteps:
 
     async def set_weight(self, journal: Journal) -> Event:
         weight = journal.weight
-        await self.launcher.call(messages.WeightCommand(upgrade=journal.command.id, weight=weight))
+        await self.launcher.call(WeightCommand(upgrade=journal.command.id, weight=weight))
         first = journal.progress.weighted_at or (self.upgrade.clock() if weight else 0.0)
         return events.noted(weight=weight, weighted_at=first)
 
@@ -103,7 +109,7 @@ class ProcessSteps:
         if journal.command.stop_first is not None:
             return
         try:
-            await self.launcher.call(messages.RetireCommand(upgrade=journal.command.id))
+            await self.launcher.call(RetireCommand(upgrade=journal.command.id))
         except LauncherRefused:
             next_action(journal, await self.launcher.status())  # raises the reason of a rollback
             raise
@@ -111,7 +117,7 @@ class ProcessSteps:
     async def flip(self, journal: Journal) -> events.Flipped:
         if journal.adopted:
             return events.Flipped(None)
-        flip = messages.WeightCommand(upgrade=journal.command.id, weight=100)
+        flip = WeightCommand(upgrade=journal.command.id, weight=100)
         after = await self.launcher.call(flip)
         return events.Flipped(after.upgrade)
 

@@ -18,9 +18,10 @@ from hotupgrade_agent.upgrade.events import Event, Fact
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_agent.upgrade.next_action import Action, serving_process
-from hotupgrade_api.agent_messages import FailureReason, PodState
+from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.launcher_commands import PromoteCommand, ResumeCommand, RollbackCommand
 from hotupgrade_api.launcher_status import LauncherStatus, Mode, UpgradeState
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.stop_first import Permit, Start
 
 if TYPE_CHECKING:

@@ -11,8 +11,8 @@ from hotupgrade_agent.fetch.size_limit import SizeLimit
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_api.agent_messages import FailureReason
-from hotupgrade_api.launcher_messages import Program
-from hotupgrade_api.resource import Artifact, ArtifactFormat
+from hotupgrade_api.artifact import Artifact, ArtifactFormat
+from hotupgrade_api.launcher_commands import Program
 from hotupgrade_api.revision import revision_of
 
 

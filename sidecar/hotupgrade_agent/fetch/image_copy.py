@@ -20,9 +20,9 @@ from hotupgrade_agent.stored_settings import NOT_STORED, is_lost
 from hotupgrade_agent.upgrade.failure import Failed, reason_not_staged
 from hotupgrade_api import clock
 from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.artifact import Artifact, OciSource
 from hotupgrade_api.image_copy import ImageCopy, copy_name
-from hotupgrade_api.launcher_messages import Program
-from hotupgrade_api.resource import Artifact, OciSource
+from hotupgrade_api.launcher_commands import Program
 
 # Most copies arrive within seconds. The pause grows with the wait.
 MIN_POLL_SECONDS, MAX_POLL_SECONDS = 0.02, 0.25

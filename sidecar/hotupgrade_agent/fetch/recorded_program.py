@@ -3,7 +3,7 @@
 from hotupgrade_agent.fetch.folder_digest import program_digest
 from hotupgrade_agent.store import Store
 from hotupgrade_api.artifact import Artifact
-from hotupgrade_api.launcher_messages import Program
+from hotupgrade_api.launcher_commands import Program
 from hotupgrade_api.revision import revision_of
 
 

@@ -13,7 +13,7 @@ from hotupgrade_agent.fetch.source_secret import read_secret
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_api.agent_messages import FailureReason
-from hotupgrade_api.resource import Artifact
+from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.revision import revision_of
 
 SUFFIXES = (".sigstore.json", ".sig")  # as in cosign's documentation

@@ -17,7 +17,7 @@ from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade.failure import Failed, reason_not_staged
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.artifact import ARCHIVES, Artifact
-from hotupgrade_api.launcher_messages import Program
+from hotupgrade_api.launcher_commands import Program
 
 
 async def stage(

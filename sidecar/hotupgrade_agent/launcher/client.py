@@ -9,7 +9,15 @@ import msgspec
 
 from hotupgrade_api import launcher_messages as messages
 from hotupgrade_api.artifact import IMAGE_REVISION
-from hotupgrade_api.launcher_messages import LauncherCommand, LauncherErrorCode, LauncherStatus
+from hotupgrade_api.launcher_commands import (
+    LauncherCommand,
+    ProbeCommand,
+    StartCommand,
+    StatusCommand,
+    WaitCommand,
+)
+from hotupgrade_api.launcher_messages import LauncherErrorCode
+from hotupgrade_api.launcher_status import LauncherStatus
 from hotupgrade_api.twin import Launchers
 
 ANSWER_SECONDS = 30.0
@@ -37,15 +45,15 @@ class Launcher(ABC):
         """Sends one command. Raises LauncherUnreachable or LauncherRefused."""
 
     async def status(self) -> LauncherStatus:
-        return await self.call(messages.StatusCommand())
+        return await self.call(StatusCommand())
 
     async def measure(self) -> LauncherStatus:
         """The status with a new count of the connections, which takes longer."""
-        return await self.call(messages.StatusCommand(measure=True))
+        return await self.call(StatusCommand(measure=True))
 
     async def wait(self, after: int, seconds: float) -> LauncherStatus:
         """Returns at the first change after that sequence, or after so many seconds."""
-        return await self.call(messages.WaitCommand(after=after, timeout_seconds=seconds))
+        return await self.call(WaitCommand(after=after, timeout_seconds=seconds))
 
 
 class LauncherClient(Launcher):
@@ -61,8 +69,8 @@ class LauncherClient(Launcher):
         The answer to a start has no timeout: the launcher hashes the file first, and would start it
         although nobody waits. If the launcher dies, the connection ends.
         """
-        seconds = None if isinstance(command, messages.StartCommand) else self._answer_seconds
-        if isinstance(command, messages.ProbeCommand):
+        seconds = None if isinstance(command, StartCommand) else self._answer_seconds
+        if isinstance(command, ProbeCommand):
             seconds = self._answer_seconds + command.timeout_seconds
         try:
             async with asyncio.timeout(seconds):

@@ -6,12 +6,17 @@ import msgspec
 
 from hotupgrade_agent.upgrade.journal import Journal, upgrade_id
 from hotupgrade_agent.upgrade.start_times import shortens_gap
-from hotupgrade_api import launcher_messages as messages
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.handoff import HandoffResources
 from hotupgrade_api.later_reasons import NEAREST
-from hotupgrade_api.launcher_commands import StartConfiguration
-from hotupgrade_api.launcher_messages import RollbackCommand, TakenBack
+from hotupgrade_api.launcher_commands import (
+    KeepCommand,
+    LauncherHandoff,
+    RollbackCommand,
+    StartCommand,
+    StartConfiguration,
+)
+from hotupgrade_api.launcher_status import TakenBack
 from hotupgrade_api.store_records import RevisionRecord
 
 
@@ -21,14 +26,14 @@ def start(
     store: Path,
     timeout: float,
     configuration: StartConfiguration | None = None,
-) -> messages.StartCommand:
+) -> StartCommand:
     """record: the staged revision; None for the image's own file. timeout: seconds to listen."""
     command, program = journal.command, None
     if command.artifact is not None and record is not None and record.program.file:
         file = str(store / record.program.file)
         program = msgspec.structs.replace(record.program, file=file)
     handoff, stop = command.handoff, command.stop_first
-    return messages.StartCommand(
+    return StartCommand(
         upgrade=upgrade_id(journal),
         revision=command.revision,
         version=command.version,
@@ -39,7 +44,7 @@ def start(
         pre_stop=stop.pre_stop if stop else [],
         open_ports=journal.service_ports.published if stop and journal.service_ports else [],
         # With a stop first, the agent has the timeout and the delay.
-        handoff=messages.LauncherHandoff(
+        handoff=LauncherHandoff(
             ready_timeout_seconds=0 if stop else timeout,
             max_wait_seconds=handoff.max_wait_seconds,
             drain_seconds=handoff.drain_seconds,
@@ -53,10 +58,10 @@ def start(
     )
 
 
-def keep(journal: Journal) -> messages.KeepCommand:
+def keep(journal: Journal) -> KeepCommand:
     """With the settings by which the app's launcher stops the old process."""
     command, handoff = journal.command, start(journal, None, Path(), 0).handoff
-    return messages.KeepCommand(upgrade=command.id, revision=command.revision, handoff=handoff)
+    return KeepCommand(upgrade=command.id, revision=command.revision, handoff=handoff)
 
 
 def disown(upgrade: str) -> RollbackCommand:

@@ -18,15 +18,23 @@ from hotupgrade_agent.upgrade import keeping
 from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_agent.upgrade.pair import Pair, combined, obstacle, other
 from hotupgrade_api import launcher_messages as messages
-from hotupgrade_api.agent_messages import FINAL, PodState
-from hotupgrade_api.launcher_commands import GiveCommand
-from hotupgrade_api.launcher_messages import LauncherCommand, LauncherStatus, StartCommand
+from hotupgrade_api.launcher_commands import (
+    GiveCommand,
+    KeepCommand,
+    LauncherCommand,
+    PromoteCommand,
+    RollbackCommand,
+    StartCommand,
+    StatusCommand,
+)
+from hotupgrade_api.launcher_status import LauncherStatus
+from hotupgrade_api.pod_state import FINAL, PodState
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.twin import Part, Role
 
 BEFORE_THE_MOVE = frozenset({PodState.FETCHING, PodState.STAGED, PodState.STARTING})
 # If a launcher does not respond to one of these, the status of the other one may be the answer.
-ANSWERED_BY_OTHER = (messages.StatusCommand, messages.PromoteCommand, messages.RollbackCommand)
+ANSWERED_BY_OTHER = (StatusCommand, PromoteCommand, RollbackCommand)
 NOBODY_STEERS = "cannot reach the launcher that runs the app"
 STATUS_SECONDS = 0.25  # between two looks at the launcher that is not waited for
 RESTART_SECONDS = 0.02  # between two tries to reach a launcher that restarts
@@ -43,7 +51,7 @@ class BothLaunchers:
     async def read(self, measure: bool = False) -> Pair:
         async def status(client: LauncherClient) -> LauncherStatus | None:
             with suppress(LauncherUnreachable):
-                return await client.call(messages.StatusCommand(measure=measure))
+                return await client.call(StatusCommand(measure=measure))
             return None
 
         return Pair(*await asyncio.gather(status(self.app), status(self.twin)))
@@ -78,7 +86,7 @@ class BothLaunchers:
                 raise
             return status
 
-    async def keep(self, command: messages.KeepCommand) -> LauncherStatus:
+    async def keep(self, command: KeepCommand) -> LauncherStatus:
         """Lets the twin's launcher keep the sockets of the app's."""
         return await _linked(self.app, self.twin, command)
 
@@ -154,7 +162,7 @@ class PodLauncher(Launcher):
         self._current = current
 
     async def call(self, command: LauncherCommand) -> LauncherStatus:
-        assert isinstance(command, messages.StatusCommand), "only the driver commands a launcher"
+        assert isinstance(command, StatusCommand), "only the driver commands a launcher"
         journal = self._journal()
         pair = await self._both.read(command.measure)
         self.launchers = pair.launchers()

@@ -15,7 +15,9 @@ from hotupgrade_agent.install import install
 from hotupgrade_agent.launcher.client import LauncherClient, LauncherRefused, LauncherUnreachable
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade.next_action import unfinished_upgrade
-from hotupgrade_api.launcher_messages import LauncherErrorCode, LauncherStatus, ReexecCommand
+from hotupgrade_api.launcher_commands import ReexecCommand
+from hotupgrade_api.launcher_messages import LauncherErrorCode
+from hotupgrade_api.launcher_status import LauncherStatus
 from hotupgrade_api.store_records import LAUNCHER
 from hotupgrade_api.twin import Part
 

@@ -9,7 +9,7 @@ from hotupgrade_agent.upgrade.next_action import unfinished_upgrade
 from hotupgrade_agent.upgrade.start_times import liveness_delay
 from hotupgrade_api.agent_messages import FailureReason, HealthDefault
 from hotupgrade_api.health import Health, Startup
-from hotupgrade_api.launcher_messages import LauncherStatus, Mode
+from hotupgrade_api.launcher_status import LauncherStatus, Mode
 
 REST_FACTOR = 9  # a command then runs for about a tenth of the time
 MOST_REST_SECONDS = 10.0  # the default of a probe's periodSeconds

@@ -16,7 +16,7 @@ from h2.exceptions import H2Error
 from hotupgrade_agent.probe.http_probe import USER_AGENT, host_literal
 from hotupgrade_agent.probe.probe_socket import connected
 from hotupgrade_api.health import Grpc
-from hotupgrade_api.launcher_messages import ProbeMark
+from hotupgrade_api.launcher_status import ProbeMark
 
 STREAM = 1
 MOST_BYTES = 32 << 10  # less than HTTP/2's first window, which therefore needs no update

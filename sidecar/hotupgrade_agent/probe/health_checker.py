@@ -13,8 +13,8 @@ from hotupgrade_agent.upgrade.journal import Journal, upgrade_id
 from hotupgrade_agent.upgrade.next_action import next_action, with_adopted
 from hotupgrade_agent.upgrade.start_times import new_process
 from hotupgrade_api.agent_messages import FailureReason, HealthDefault
-from hotupgrade_api.launcher_messages import LauncherStatus, ProbeCommand
-from hotupgrade_api.launcher_status import ProbeOutcome
+from hotupgrade_api.launcher_commands import ProbeCommand
+from hotupgrade_api.launcher_status import LauncherStatus, ProbeOutcome
 
 NOT_REACHED = "its command made no connection that only the new process could answer"
 

@@ -18,7 +18,7 @@ from hotupgrade_agent.probe.probe_socket import address_of, connected
 from hotupgrade_api.body import read_body
 from hotupgrade_api.health import Expect, HttpGet
 from hotupgrade_api.http_url import HttpUrl, without_secrets
-from hotupgrade_api.launcher_messages import ProcessGeneration
+from hotupgrade_api.launcher_status import ProcessGeneration
 
 MOST_JSON_BYTES = 1 << 20
 MOST_BODY_BYTES = 10 << 10  # a kubelet reads no more; the rest may be invalid or endless

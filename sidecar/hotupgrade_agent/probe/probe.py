@@ -11,7 +11,7 @@ from hotupgrade_agent.probe import http_probe
 from hotupgrade_agent.probe.probe_socket import address_of, connected
 from hotupgrade_api.health import Expect, Health
 from hotupgrade_api.json_input import decode, pruned
-from hotupgrade_api.launcher_messages import ProcessGeneration, SocketStatus
+from hotupgrade_api.launcher_status import ProcessGeneration, SocketStatus
 
 
 @dataclass(frozen=True)

@@ -7,7 +7,7 @@ is that of the destination, which only this pod can send.
 import asyncio
 import socket
 
-from hotupgrade_api.launcher_messages import ProbeMark, SocketStatus
+from hotupgrade_api.launcher_status import ProbeMark, SocketStatus
 
 _IP_BIND_ADDRESS_NO_PORT = 24  # linux/in.h
 

@@ -24,7 +24,7 @@ from hotupgrade_agent.store import TRUST, Store
 from hotupgrade_agent.telemetry import metrics
 from hotupgrade_agent.upgrade.journal import serving_since
 from hotupgrade_api.bounded_server import BoundedServer
-from hotupgrade_api.launcher_messages import LauncherStatus
+from hotupgrade_api.launcher_status import LauncherStatus
 from hotupgrade_api.memory_budget import MemoryBudget
 from hotupgrade_api.pod_layout import KUBELET_CALL_PATH
 from hotupgrade_api.server_options import server_options

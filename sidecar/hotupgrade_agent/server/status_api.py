@@ -18,8 +18,9 @@ from hotupgrade_agent.settings import Settings
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade.refusal import Refused
 from hotupgrade_api import clock, later_reasons
-from hotupgrade_api.agent_messages import FINAL, AgentErrorCode, AgentStatus, trust_digest
-from hotupgrade_api.launcher_messages import LauncherStatus, ProcessState
+from hotupgrade_api.agent_messages import AgentErrorCode, AgentStatus, trust_digest
+from hotupgrade_api.launcher_status import LauncherStatus, ProcessState
+from hotupgrade_api.pod_state import FINAL
 from hotupgrade_api.program_version import VERSION
 from hotupgrade_api.restart import ObjectChanges
 

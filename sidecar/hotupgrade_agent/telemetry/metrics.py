@@ -5,8 +5,9 @@ from functools import partial
 import prometheus_client
 
 from hotupgrade_agent.telemetry import process_metrics
-from hotupgrade_api.agent_messages import FINAL, FailureReason, PodState, Progress
-from hotupgrade_api.launcher_messages import LauncherStatus, ProcessGeneration, ProcessState
+from hotupgrade_api.agent_messages import FailureReason, Progress
+from hotupgrade_api.launcher_status import LauncherStatus, ProcessGeneration, ProcessState
+from hotupgrade_api.pod_state import FINAL, PodState
 
 STEERING_BUCKETS = (0.0001, 0.0005, 0.001, 0.005, 0.01, 0.05, 0.1, 1)
 # Removes the _created series, which nobody uses. The library has no type for this function.

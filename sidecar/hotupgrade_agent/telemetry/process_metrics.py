@@ -11,7 +11,7 @@ from prometheus_client import Metric
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 from prometheus_client.registry import Collector
 
-from hotupgrade_api.launcher_messages import LauncherStatus, ProcessGeneration, ProcessState
+from hotupgrade_api.launcher_status import LauncherStatus, ProcessGeneration, ProcessState
 
 SNMP = Path("/proc/net/snmp")
 PREFIX = "hotupgrade_agent_process"

@@ -12,7 +12,7 @@ from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_agent.upgrade.start_times import has_timeout, hook_runs, new_process
 from hotupgrade_agent.upgrade.stop_first import is_guarded, out_of_services_at, progress_of
 from hotupgrade_api.health import Startup
-from hotupgrade_api.launcher_messages import LauncherStatus
+from hotupgrade_api.launcher_status import LauncherStatus
 
 PEER_SECONDS = 5.0  # most programs pass their probe sooner, and then nobody gets an error
 

@@ -5,7 +5,7 @@ from enum import Enum, auto
 from msgspec import Struct
 
 from hotupgrade_agent.upgrade.failure import Failed
-from hotupgrade_api.launcher_messages import UpgradeStatus
+from hotupgrade_api.launcher_status import UpgradeStatus
 from hotupgrade_api.stop_first import Permit, ServicePorts
 from hotupgrade_api.store_records import RevisionRecord
 from hotupgrade_api.twin import Role

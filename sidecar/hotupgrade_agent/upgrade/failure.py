@@ -2,9 +2,10 @@
 
 import errno
 
-from hotupgrade_api.agent_messages import FailureReason, PodState, Progress
+from hotupgrade_api.agent_messages import FailureReason, Progress
 from hotupgrade_api.artifact import ARCHIVES, Artifact
-from hotupgrade_api.launcher_messages import Base, LauncherStatus
+from hotupgrade_api.launcher_status import Base, LauncherStatus
+from hotupgrade_api.pod_state import PodState
 
 # The agent's container or the node is short of a resource: that says nothing about the version.
 SHORTAGES = frozenset({errno.EAGAIN, errno.EMFILE, errno.ENFILE, errno.ENOMEM})

@@ -4,10 +4,11 @@ from enum import StrEnum
 
 from msgspec.structs import replace
 
-from hotupgrade_api.agent_messages import FINAL, FailureReason, PodState, Progress, UpgradeCommand
+from hotupgrade_api.agent_messages import FailureReason, Progress, UpgradeCommand
 from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.command_order import is_older
-from hotupgrade_api.launcher_messages import LauncherStatus, UpgradeState
+from hotupgrade_api.launcher_status import LauncherStatus, UpgradeState
+from hotupgrade_api.pod_state import FINAL, PodState
 from hotupgrade_api.stop_first import ServicePorts, StopFirst, StopProgress
 from hotupgrade_api.twin import Role
 from hotupgrade_api.wire import Wire

@@ -13,7 +13,7 @@ from hotupgrade_agent.upgrade import stop_first
 from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_agent.upgrade.next_action import serving_process
 from hotupgrade_agent.upgrade.pair import Pair
-from hotupgrade_api.launcher_messages import LauncherStatus, UpgradeState, UpgradeStatus
+from hotupgrade_api.launcher_status import LauncherStatus, UpgradeState, UpgradeStatus
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.twin import ContainerVersion, Part, Role
 

@@ -12,9 +12,10 @@ from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_agent.upgrade.journal import Journal, ReturnState, recovered, return_id, upgrade_id
 from hotupgrade_agent.upgrade.next_action import unfinished_upgrade
 from hotupgrade_agent.upgrade.pair import Pair, other
-from hotupgrade_api.agent_messages import FailureReason, PodState, Progress, UpgradeCommand
+from hotupgrade_api.agent_messages import FailureReason, Progress, UpgradeCommand
 from hotupgrade_api.artifact import IMAGE_REVISION, is_whole_image
-from hotupgrade_api.launcher_messages import LauncherStatus, UpgradeState, UpgradeStatus
+from hotupgrade_api.launcher_status import LauncherStatus, UpgradeState, UpgradeStatus
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.twin import Part, Role
 

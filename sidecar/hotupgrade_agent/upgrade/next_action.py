@@ -10,14 +10,15 @@ from msgspec.structs import replace
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_agent.upgrade.journal import Journal, upgrade_id
 from hotupgrade_agent.upgrade.old_process import must_retire
-from hotupgrade_api.agent_messages import FINAL, FailureReason, PodState
-from hotupgrade_api.launcher_messages import (
+from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.launcher_status import (
     LauncherStatus,
     ProcessGeneration,
     ProcessState,
     UpgradeState,
     UpgradeStatus,
 )
+from hotupgrade_api.pod_state import FINAL, PodState
 
 # In these states the launcher runs a process of the upgrade.
 WITH_NEW_PROCESS = frozenset(

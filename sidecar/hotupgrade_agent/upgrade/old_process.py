@@ -1,9 +1,9 @@
 """Pure: whether the old process is drained at the flip, and not kept for the rollback window."""
 
 from hotupgrade_agent.upgrade.journal import Journal
-from hotupgrade_api.agent_messages import PodState
 from hotupgrade_api.handoff import KeptConnections
-from hotupgrade_api.launcher_messages import LauncherStatus, ProcessState, UpgradeState
+from hotupgrade_api.launcher_status import LauncherStatus, ProcessState, UpgradeState
+from hotupgrade_api.pod_state import PodState
 
 DRAIN_SECONDS = 5.0  # a longer drain delays no other pod, just as a terminating pod does not
 

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
-from hotupgrade_api.launcher_messages import (
+from hotupgrade_api.launcher_status import (
     LauncherStatus,
     ProcessGeneration,
     ProcessState,

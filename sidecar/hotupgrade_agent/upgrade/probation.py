@@ -8,7 +8,7 @@ from collections.abc import Set
 from hotupgrade_agent.upgrade.events import Noted, WindowEnded, noted
 from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_api.agent_messages import MOST_PROVEN_PORTS
-from hotupgrade_api.launcher_messages import LauncherStatus
+from hotupgrade_api.launcher_status import LauncherStatus
 
 # The count of accepted connections includes probes, and requests to the agent.
 MOST_PROBES_PER_PERIOD = 3

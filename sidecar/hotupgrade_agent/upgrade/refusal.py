@@ -5,15 +5,14 @@ from typing import assert_never
 from hotupgrade_agent.upgrade import stop_first
 from hotupgrade_agent.upgrade.journal import Journal, is_outdated
 from hotupgrade_api.agent_messages import (
-    FINAL,
     AgentErrorCode,
     PermitRequest,
-    PodState,
     PromoteRequest,
     RollbackRequest,
     UpgradeCommand,
     WeightRequest,
 )
+from hotupgrade_api.pod_state import FINAL, PodState
 
 Request = WeightRequest | PermitRequest | PromoteRequest | RollbackRequest
 

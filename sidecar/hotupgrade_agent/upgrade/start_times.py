@@ -4,7 +4,7 @@ from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_api.agent_messages import UpgradeCommand
 from hotupgrade_api.handoff import Handoff, Unset
 from hotupgrade_api.health import Health, Startup
-from hotupgrade_api.launcher_messages import (
+from hotupgrade_api.launcher_status import (
     LauncherStatus,
     Mode,
     ProcessGeneration,

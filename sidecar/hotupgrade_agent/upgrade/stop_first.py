@@ -14,10 +14,11 @@ from hotupgrade_agent.upgrade.events import Adopted, Fact, Recover, RolledBack
 from hotupgrade_agent.upgrade.journal import MOST_ID_CHARACTERS, Journal, with_progress
 from hotupgrade_agent.upgrade.next_action import serving_process, unfinished_upgrade
 from hotupgrade_agent.upgrade.start_times import has_timeout
-from hotupgrade_api.agent_messages import FailureReason, PodState, Progress
+from hotupgrade_api.agent_messages import FailureReason, Progress
 from hotupgrade_api.artifact import is_whole_image
 from hotupgrade_api.health import Startup
 from hotupgrade_api.launcher_status import LauncherStatus, UpgradeStatus
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.restart import Configuration, Values
 from hotupgrade_api.stop_first import Gap, Permit, StopProgress
 from hotupgrade_api.store_records import RevisionRecord

@@ -8,7 +8,7 @@ from hotupgrade_agent.upgrade import events, stop_first
 from hotupgrade_agent.upgrade.events import Event, Fact
 from hotupgrade_agent.upgrade.failure import Failed, as_message, locked
 from hotupgrade_agent.upgrade.journal import Journal, ReturnState, with_progress
-from hotupgrade_api.agent_messages import FINAL, PodState
+from hotupgrade_api.pod_state import FINAL, PodState
 from hotupgrade_api.stop_first import Permit
 from hotupgrade_api.twin import Role
 

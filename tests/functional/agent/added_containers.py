@@ -8,8 +8,8 @@ from typing import Any
 
 import msgspec
 
+from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.image_copy import IMAGES, copy_name
-from hotupgrade_api.resource import Artifact
 from tests.functional.launcher_process import launcher_binary
 
 IMAGE = f"registry.example.com/web@sha256:{'5' * 64}"

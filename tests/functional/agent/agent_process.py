@@ -17,8 +17,8 @@ from typing import Any, Self
 import msgspec
 
 from hotupgrade_agent.certificate import make_pem
+from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.later_reasons import STATUS_PATH
-from hotupgrade_api.resource import Artifact
 from hotupgrade_api.revision import revision_of
 from tests.functional.launcher_process import LauncherProcess, free_port, launcher_binary, until
 from tests.functional.launcher_proxy import LauncherProxy

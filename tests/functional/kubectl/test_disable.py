@@ -7,8 +7,9 @@ import msgspec
 import pytest
 from aiohttp import web
 
+from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.boot_config import BootConfig
-from hotupgrade_api.resource import ANNOTATION_REQUEST, LABEL_NAME, LABEL_REVISION, Artifact
+from hotupgrade_api.resource import ANNOTATION_REQUEST, LABEL_NAME, LABEL_REVISION
 from hotupgrade_api.revision import revision_of
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.for_plugin.features import opening_policy

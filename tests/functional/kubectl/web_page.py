@@ -11,7 +11,7 @@ from aiohttp import web
 from prometheus_client import generate_latest
 
 from hotupgrade_agent.telemetry import metrics
-from hotupgrade_api.launcher_messages import LauncherStatus, Mode, ProcessGeneration, ProcessState
+from hotupgrade_api.launcher_status import LauncherStatus, Mode, ProcessGeneration, ProcessState
 from hotupgrade_api.pod_layout import AGENT_CONTAINER, METRICS_PORT, METRICS_PORT_NAME
 from hotupgrade_demo.api_server import failure
 from hotupgrade_demo.kinds import kind_of

@@ -16,9 +16,15 @@ from hotupgrade_agent.probe.probe import ProbeResult
 from hotupgrade_agent.server.server import operator_routes
 from hotupgrade_agent.settings import Settings
 from hotupgrade_agent.store import Store
-from hotupgrade_api import launcher_messages as m
 from hotupgrade_api import pod_layout as layout
-from hotupgrade_api.launcher_commands import GiveCommand
+from hotupgrade_api.launcher_commands import (
+    GiveCommand,
+    KeepCommand,
+    ProbeCommand,
+    StartCommand,
+    StatusCommand,
+    WaitCommand,
+)
 from hotupgrade_api.launcher_status import ProbeOutcome
 from hotupgrade_api.twin import Role
 from tests.simulation.pod.agent_connection import Connection
@@ -68,7 +74,7 @@ class Socket(LauncherClient):
             await _carry_out(launcher, command, is_linked=link is not None)
         if launcher is None or not launcher.container.runs:
             raise LauncherUnreachable("cannot reach the launcher: its container has ended")
-        if not isinstance(command, m.ProbeCommand):
+        if not isinstance(command, ProbeCommand):
             return launcher.status()
         process = launcher.probed(command)
         failure = "" if process and process.ledger.is_ready else "exit status 1"
@@ -78,19 +84,19 @@ class Socket(LauncherClient):
 
 async def _carry_out(launcher, command, is_linked):
     match command:
-        case m.StatusCommand() | m.ProbeCommand():
+        case StatusCommand() | ProbeCommand():
             pass
-        case m.WaitCommand():
+        case WaitCommand():
             with suppress(TimeoutError):
                 async with asyncio.timeout(command.timeout_seconds):
                     await launcher.await_change(command.after)
-        case m.StartCommand() if is_linked:
+        case StartCommand() if is_linked:
             launcher.take(command)
-        case m.StartCommand():
+        case StartCommand():
             launcher.start(command)
         case GiveCommand():
             launcher.check_give()
-        case m.KeepCommand():
+        case KeepCommand():
             launcher.keep_sockets(command)
         case _:
             launcher.change(command)

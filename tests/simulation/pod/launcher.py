@@ -11,10 +11,24 @@ import msgspec
 
 from hotupgrade_agent.launcher.client import LauncherRefused, LauncherUnreachable
 from hotupgrade_api import clock
-from hotupgrade_api import launcher_messages as m
 from hotupgrade_api import pod_layout as layout
 from hotupgrade_api.artifact import IMAGE_REVISION
-from hotupgrade_api.launcher_messages import LauncherErrorCode, ProcessState, UpgradeState
+from hotupgrade_api.launcher_commands import (
+    PromoteCommand,
+    ResumeCommand,
+    RetireCommand,
+    RollbackCommand,
+    WeightCommand,
+)
+from hotupgrade_api.launcher_messages import LauncherErrorCode
+from hotupgrade_api.launcher_status import (
+    Base,
+    LauncherStatus,
+    Mode,
+    ProcessState,
+    TakenBack,
+    UpgradeState,
+)
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.stop_first import GAP_FILE, Gap
 from hotupgrade_api.store_records import CURRENT, RevisionRecord
@@ -185,7 +199,7 @@ class Launcher:
             pass
         elif upgrade:
             why = f"the new process ended before it was promoted: exit status {exit_code}"
-            self.roll_back(upgrade, m.TakenBack.EXITED, why)
+            self.roll_back(upgrade, TakenBack.EXITED, why)
         elif self.gap:
             self.gap.stopped_old |= process is self.serving
         elif process is self.serving:
@@ -307,7 +321,7 @@ class Launcher:
 
     def _time_out(self, upgrade):
         if upgrade.state is UpgradeState.STARTING and self.container.runs:
-            self.roll_back(upgrade, m.TakenBack.NOT_READY, "the new process did not listen in time")
+            self.roll_back(upgrade, TakenBack.NOT_READY, "the new process did not listen in time")
 
     def probed(self, command):
         """The process that a command of a probe reaches; None if it has ended."""
@@ -327,23 +341,23 @@ class Launcher:
     def change(self, command):
         upgrade = self._upgrade_of(command)
         match command:
-            case m.ResumeCommand():
+            case ResumeCommand():
                 upgrade.is_paused = False
                 self.advance_gap()
-            case m.WeightCommand() if upgrade.state in LISTENS:
+            case WeightCommand() if upgrade.state in LISTENS:
                 self._set_weight(upgrade, command.weight)
-            case m.WeightCommand(weight=100) | m.PromoteCommand() if (
+            case WeightCommand(weight=100) | PromoteCommand() if (
                 upgrade.state is UpgradeState.PROMOTED
             ):
                 pass
-            case m.PromoteCommand() if upgrade.state in LISTENS:
+            case PromoteCommand() if upgrade.state in LISTENS:
                 self._set_weight(upgrade, 100)
                 upgrade.state, self.superseded = UpgradeState.PROMOTED, ""
                 upgrade.old.launcher.drain(upgrade.old, upgrade.command.handoff.drain_seconds)
-            case m.RetireCommand() if upgrade.state is UpgradeState.FLIPPED and not upgrade.gap:
+            case RetireCommand() if upgrade.state is UpgradeState.FLIPPED and not upgrade.gap:
                 old, seconds = upgrade.old, upgrade.command.handoff.drain_seconds
                 old.is_retired |= old.launcher.drain(old, seconds)
-            case m.RollbackCommand() if upgrade.state is not UpgradeState.PROMOTED:
+            case RollbackCommand() if upgrade.state is not UpgradeState.PROMOTED:
                 if upgrade.state is UpgradeState.STOPPING and not self.gap.stopped_old:
                     self.release(upgrade.old)
                 self.roll_back(upgrade, command.reason, command.message)
@@ -381,7 +395,7 @@ class Launcher:
         elif new and not self.is_stopping:  # it starts no other process: the data may have changed
             self.park(new)
             upgrade.gap, self.gap.stopped_old, self.serving = self.gap, True, old
-            if upgrade.is_used or reason is m.TakenBack.REQUESTED:
+            if upgrade.is_used or reason is TakenBack.REQUESTED:
                 self.stop_in_gap(seconds)
             else:
                 later(0, new.ledger.kill)
@@ -400,9 +414,9 @@ class Launcher:
 
     def status(self):
         version = self.serving.version if self.serving else self.due or self.own
-        return m.LauncherStatus(
+        return LauncherStatus(
             sequence=self.sequence,
-            mode=m.Mode.TRANSPARENT,
+            mode=Mode.TRANSPARENT,
             launcher_version="model",
             configurable=True,
             stops_first=True,
@@ -410,7 +424,7 @@ class Launcher:
             architecture="amd64",
             revision=version.revision,
             version=version.version,
-            base=m.Base(image=self.env[layout.ENV_IMAGE], sha256=self.container.image.sha256),
+            base=Base(image=self.env[layout.ENV_IMAGE], sha256=self.container.image.sha256),
             superseded=self.superseded,
             stopping=self.is_stopping,
             restarts=self.restarts,

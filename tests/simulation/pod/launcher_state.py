@@ -4,15 +4,22 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from hotupgrade_api import clock
-from hotupgrade_api import launcher_messages as m
-from hotupgrade_api.launcher_messages import ProcessState, UpgradeState
+from hotupgrade_api.launcher_commands import StartCommand
+from hotupgrade_api.launcher_status import (
+    ProcessGeneration,
+    ProcessState,
+    SocketStatus,
+    TakenBack,
+    UpgradeState,
+    UpgradeStatus,
+)
 from tests.e2e.manifests import PORT
 from tests.simulation.pod.ledger import Ledger
 
 if TYPE_CHECKING:
     from tests.simulation.pod.launcher import Launcher
 
-SOCKETS = [m.SocketStatus(address=f"0.0.0.0:{PORT}", slots=[0])]
+SOCKETS = [SocketStatus(address=f"0.0.0.0:{PORT}", slots=[0])]
 
 
 @dataclass(frozen=True)
@@ -46,7 +53,7 @@ class Process:
     def status(self, launcher):
         """As that launcher reports it."""
         is_own = self.launcher is launcher
-        return m.ProcessGeneration(
+        return ProcessGeneration(
             number=self.number,
             state=self.state,
             pid=self.number + 10 if is_own else 0,
@@ -72,7 +79,7 @@ class Wait:
 
 @dataclass(eq=False)
 class Upgrade:
-    command: m.StartCommand
+    command: StartCommand
     version: Version
     state: UpgradeState
     old: Process
@@ -80,12 +87,12 @@ class Upgrade:
     gap: Wait | None = None
     is_paused: bool = False
     is_used: bool = False
-    reason: m.TakenBack | None = None
+    reason: TakenBack | None = None
     message: str = ""
 
     def status(self):
         gap = self.gap
-        return m.UpgradeStatus(
+        return UpgradeStatus(
             id=self.command.upgrade,
             state=self.state,
             revision=self.version.revision,

@@ -11,8 +11,9 @@ import msgspec
 
 from hotupgrade_agent.launcher.client import LauncherRefused, LauncherUnreachable
 from hotupgrade_api import clock
-from hotupgrade_api import launcher_messages as m
-from hotupgrade_api.launcher_messages import LauncherErrorCode, ProcessState, UpgradeState
+from hotupgrade_api.launcher_commands import RollbackCommand
+from hotupgrade_api.launcher_messages import LauncherErrorCode
+from hotupgrade_api.launcher_status import ProcessState, TakenBack, UpgradeState, UpgradeStatus
 from hotupgrade_api.twin import Pairing, Part, Role
 from tests.simulation.loop import later
 from tests.simulation.pod.launcher import Launcher
@@ -99,7 +100,7 @@ class PairedLauncher(Launcher):
         super().stop()
 
     def _give_up(self, upgrade, why):
-        self.roll_back(upgrade, m.TakenBack.RESOURCE_SHORTAGE, why)
+        self.roll_back(upgrade, TakenBack.RESOURCE_SHORTAGE, why)
 
     def _unlink(self):
         if self.linked:
@@ -211,13 +212,13 @@ class PairedLauncher(Launcher):
         self.linked, app.linked = app, self
         self.kept, self.has_socket = app._describe_gap(), True
         state, names = UpgradeState.STOPPING, {"id": command.upgrade, "revision": command.revision}
-        self.keep = m.UpgradeStatus(**names, state=state, stop_first=True)
+        self.keep = UpgradeStatus(**names, state=state, stop_first=True)
         self.changed()
 
     def change(self, command):
         if self.keep is None or self.keep.id != command.upgrade:
             super().change(command)
-        elif not isinstance(command, m.RollbackCommand):
+        elif not isinstance(command, RollbackCommand):
             raise LauncherRefused(
                 LauncherErrorCode.CONFLICT, "this launcher only keeps the sockets"
             )

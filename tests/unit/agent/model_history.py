@@ -9,11 +9,12 @@ from hotupgrade_agent.driver.pod_upgrade import PodUpgrade
 from hotupgrade_agent.launcher.pair_client import BothLaunchers, UpgradeLauncher
 from hotupgrade_agent.probe.health_checker import HealthChecker
 from hotupgrade_api import clock
-from hotupgrade_api.agent_messages import FINAL, HealthDefault, PodState, UpgradeCommand
+from hotupgrade_api.agent_messages import HealthDefault, UpgradeCommand
 from hotupgrade_api.clock import unix_seconds as now
 from hotupgrade_api.handoff import Handoff
 from hotupgrade_api.health import Exec, Health, Startup
 from hotupgrade_api.init_run import InitRun, InitRuns, container_name
+from hotupgrade_api.pod_state import FINAL, PodState
 from hotupgrade_api.stop_first import Permit, StopFirst
 from hotupgrade_api.twin import ContainerVersion, Role
 from tests.simulation.loop import SimulatedLoop, later

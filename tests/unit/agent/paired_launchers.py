@@ -3,7 +3,7 @@
 from hotupgrade_agent.upgrade.journal import begun
 from hotupgrade_api.agent_messages import UpgradeCommand
 from hotupgrade_api.artifact import Artifact, OciScope, OciSource, Source
-from hotupgrade_api.launcher_messages import (
+from hotupgrade_api.launcher_status import (
     LauncherStatus,
     Mode,
     ProcessGeneration,

@@ -10,9 +10,9 @@ from types import SimpleNamespace
 import msgspec
 
 from hotupgrade_agent.launcher.client import Launcher
-from hotupgrade_api import launcher_messages as m
 from hotupgrade_api import pod_layout as layout
 from hotupgrade_api.artifact import Artifact, HttpSource, Source
+from hotupgrade_api.launcher_commands import StartCommand
 from hotupgrade_api.twin import ContainerVersion, Role
 from tests.simulation.loop import later
 from tests.simulation.pod import agent, launcher
@@ -182,7 +182,7 @@ class Socket(Launcher):
         pod, name = self._pod, f"{type(command).__name__} to {self._role}"
         pod.step(f"before {name}")
         await asyncio.sleep(LATENCY / 2)
-        repeats = isinstance(command, m.StartCommand) and self._would_repeat(command)
+        repeats = isinstance(command, StartCommand) and self._would_repeat(command)
         status = await self._socket.deliver(command, link)
         if repeats:
             pod.violations.append("a recovery stops the process that it is to start")

@@ -10,7 +10,7 @@ from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_agent.upgrade.journal import begun
 from hotupgrade_agent.upgrade.transition import transition
 from hotupgrade_api.agent_messages import FailureReason
-from hotupgrade_api.launcher_messages import UpgradeState
+from hotupgrade_api.launcher_status import UpgradeState
 from hotupgrade_api.stop_first import StopFirst
 from hotupgrade_api.twin import Part
 from tests.unit.agent.paired_launchers import COMMAND, NEW, app

@@ -9,9 +9,9 @@ from hotupgrade_agent.probe.checks import Check, checks, resolved, without_repea
 from hotupgrade_agent.probe.health_checker import HealthChecker
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_agent.upgrade.journal import Journal
-from hotupgrade_api.agent_messages import HealthDefault, PodState, Progress, UpgradeCommand
-from hotupgrade_api.health import Exec, Grpc
-from hotupgrade_api.launcher_messages import (
+from hotupgrade_api.agent_messages import HealthDefault, Progress, UpgradeCommand
+from hotupgrade_api.health import Exec, Expect, Grpc, Health, HttpGet, TcpSocket
+from hotupgrade_api.launcher_status import (
     LauncherStatus,
     Mode,
     ProcessGeneration,
@@ -20,7 +20,7 @@ from hotupgrade_api.launcher_messages import (
     UpgradeState,
     UpgradeStatus,
 )
-from hotupgrade_api.resource import Expect, Health, HttpGet, TcpSocket
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.stop_first import StopFirst
 from tests.simulation.loop import SimulatedLoop
 

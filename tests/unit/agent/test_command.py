@@ -5,7 +5,7 @@ import pytest
 
 from hotupgrade_agent.fetch.staging import unsupported
 from hotupgrade_api.agent_messages import UpgradeCommand
-from hotupgrade_api.resource import (
+from hotupgrade_api.artifact import (
     Artifact,
     ArtifactFormat,
     CosignSignature,

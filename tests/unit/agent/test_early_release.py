@@ -11,8 +11,12 @@ from hotupgrade_agent.upgrade.start_times import successes_needed
 from hotupgrade_agent.upgrade.stop_first import gap_file
 from hotupgrade_api.handoff import Handoff
 from hotupgrade_api.health import Health, Startup
-from hotupgrade_api.launcher_messages import ProcessGeneration, ProcessState, UpgradeState
-from hotupgrade_api.launcher_status import SocketStatus
+from hotupgrade_api.launcher_status import (
+    ProcessGeneration,
+    ProcessState,
+    SocketStatus,
+    UpgradeState,
+)
 from hotupgrade_api.stop_first import Permit, ServicePorts, StopFirst
 from tests.unit.agent.stop_journals import AGAIN, EXITED, STARTED, after, in_gap
 

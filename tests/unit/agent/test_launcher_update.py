@@ -3,7 +3,7 @@
 import pytest
 
 from hotupgrade_agent.launcher.update import Step, next_step
-from hotupgrade_api.launcher_messages import LauncherStatus, Mode, UpgradeState, UpgradeStatus
+from hotupgrade_api.launcher_status import LauncherStatus, Mode, UpgradeState, UpgradeStatus
 
 
 @pytest.mark.parametrize(

@@ -7,14 +7,15 @@ import pytest
 from hotupgrade_agent.telemetry import metrics
 from hotupgrade_agent.telemetry.process_metrics import passive_opens
 from hotupgrade_agent.upgrade.journal import Journal, serving_since
-from hotupgrade_api.agent_messages import FailureReason, PodState, Progress, UpgradeCommand
-from hotupgrade_api.launcher_messages import (
+from hotupgrade_api.agent_messages import FailureReason, Progress, UpgradeCommand
+from hotupgrade_api.launcher_status import (
     LauncherStatus,
     Mode,
     ProcessGeneration,
     ProcessState,
     SocketStatus,
 )
+from hotupgrade_api.pod_state import PodState
 
 PHASES = ("fetch", "listen", "flip", "rollback")
 

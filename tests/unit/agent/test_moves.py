@@ -17,13 +17,10 @@ from hotupgrade_agent.upgrade.journal import (
 from hotupgrade_agent.upgrade.moves import Return
 from hotupgrade_agent.upgrade.pair import Pair, combined, obstacle
 from hotupgrade_agent.upgrade.transition import transition
-from hotupgrade_api.agent_messages import FailureReason, PodState
+from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.artifact import Artifact
-from hotupgrade_api.launcher_messages import (
-    ProcessGeneration,
-    ProcessState,
-    UpgradeState,
-)
+from hotupgrade_api.launcher_status import ProcessGeneration, ProcessState, UpgradeState
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.twin import ContainerVersion, Part, Role
 from tests.unit.agent.paired_launchers import (
     COMMAND,

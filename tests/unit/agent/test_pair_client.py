@@ -12,8 +12,9 @@ import pytest
 from hotupgrade_agent.launcher.client import LauncherClient, LauncherRefused, LauncherUnreachable
 from hotupgrade_agent.launcher.pair_client import BothLaunchers, UpgradeLauncher
 from hotupgrade_agent.upgrade.journal import with_progress
-from hotupgrade_api.agent_messages import PodState
-from hotupgrade_api.launcher_messages import LauncherAnswer, StartCommand, WeightCommand
+from hotupgrade_api.launcher_commands import StartCommand, WeightCommand
+from hotupgrade_api.launcher_messages import LauncherAnswer
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.twin import Part, Role
 from tests.unit.agent.paired_launchers import FETCHING, NEW, app, launcher
 

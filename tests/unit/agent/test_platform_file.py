@@ -4,7 +4,7 @@ import pytest
 
 from hotupgrade_agent.fetch.location import File, file_for
 from hotupgrade_agent.upgrade.failure import Failed
-from hotupgrade_api.resource import Artifact, HttpSource, PlatformArtifact, Source
+from hotupgrade_api.artifact import Artifact, HttpSource, PlatformArtifact, Source
 
 
 def file(digit: str) -> File:

@@ -6,8 +6,17 @@ from hotupgrade_agent.upgrade.events import PromoteRequested
 from hotupgrade_agent.upgrade.journal import begun, with_progress
 from hotupgrade_agent.upgrade.probation import counted, window_ended
 from hotupgrade_agent.upgrade.transition import transition
-from hotupgrade_api import launcher_messages as m
-from hotupgrade_api.agent_messages import PodState, UpgradeCommand
+from hotupgrade_api.agent_messages import UpgradeCommand
+from hotupgrade_api.launcher_status import (
+    LauncherStatus,
+    Mode,
+    ProcessGeneration,
+    ProcessState,
+    SocketStatus,
+    UpgradeState,
+    UpgradeStatus,
+)
+from hotupgrade_api.pod_state import PodState
 
 COMMAND = UpgradeCommand(pod_uid="p", hot_upgrade_uid="h", revision="r2", id="u")
 
@@ -28,13 +37,11 @@ def after_a_minute(decide, journal, launcher):
 )
 def test_state_probation_and_no_users_after_a_minute(counts, accepted, expected):
     journal = with_progress(begun(COMMAND, "image", "image", 0.0), state=PodState.WATCHING)
-    launcher = m.LauncherStatus(
+    launcher = LauncherStatus(
         sequence=1,
-        mode=m.Mode.TRANSPARENT,
-        generations=[
-            m.ProcessGeneration(number=2, state=m.ProcessState.SERVING, accepted=accepted)
-        ],
-        upgrade=m.UpgradeStatus(id="u", state=m.UpgradeState.FLIPPED, generation=2, **counts),
+        mode=Mode.TRANSPARENT,
+        generations=[ProcessGeneration(number=2, state=ProcessState.SERVING, accepted=accepted)],
+        upgrade=UpgradeStatus(id="u", state=UpgradeState.FLIPPED, generation=2, **counts),
     )
     after = after_a_minute(window_ended, journal, launcher)
     assert (after.state, after.probation, after.no_users) == expected
@@ -53,15 +60,13 @@ def test_state_probation_and_no_users_after_a_minute(counts, accepted, expected)
 )
 def test_held_upgrade_reports_whether_users_have_reached_it(counts, old, new, reached):
     journal = with_progress(begun(COMMAND, "image", "image", 0.0), weight=10)
-    upgrade = m.UpgradeStatus(
-        id="u", state=m.UpgradeState.SHIFTED, generation=2, replaces=1, **counts
-    )
+    upgrade = UpgradeStatus(id="u", state=UpgradeState.SHIFTED, generation=2, replaces=1, **counts)
     processes = [
-        m.ProcessGeneration(number=number, state=m.ProcessState.SERVING, **figures)
+        ProcessGeneration(number=number, state=ProcessState.SERVING, **figures)
         for number, figures in ((1, old), (2, new))
     ]
-    launcher = m.LauncherStatus(
-        sequence=1, mode=m.Mode.TRANSPARENT, generations=processes, upgrade=upgrade
+    launcher = LauncherStatus(
+        sequence=1, mode=Mode.TRANSPARENT, generations=processes, upgrade=upgrade
     )
     assert after_a_minute(counted, journal, launcher).reached is reached
 
@@ -72,12 +77,10 @@ def test_held_upgrade_reports_whether_users_have_reached_it(counts, old, new, re
 )
 def test_proof_in_another_pod_counts_for_the_same_port(unproven, elsewhere, probation):
     journal = transition(begun(COMMAND, "image", "image", 0), PromoteRequested(True, elsewhere), 0)
-    upgrade = m.UpgradeStatus(
-        id="u", state=m.UpgradeState.FLIPPED, staying=2, unproven=2, unproven_ports=unproven
+    upgrade = UpgradeStatus(
+        id="u", state=UpgradeState.FLIPPED, staying=2, unproven=2, unproven_ports=unproven
     )
-    launcher = m.LauncherStatus(
-        sequence=1, mode=m.Mode.TRANSPARENT, generations=[], upgrade=upgrade
-    )
+    launcher = LauncherStatus(sequence=1, mode=Mode.TRANSPARENT, generations=[], upgrade=upgrade)
     assert after_a_minute(window_ended, journal, launcher).probation is probation
 
 
@@ -93,15 +96,13 @@ def test_proof_in_another_pod_counts_for_the_same_port(unproven, elsewhere, prob
 def test_streams_need_no_probation_if_the_new_process_has_the_requests(
     streams, accepted, addresses, probation
 ):
-    sockets = [m.SocketStatus(address=each) for each in addresses]
-    new = m.ProcessGeneration(
-        number=2, state=m.ProcessState.SERVING, accepted=accepted, sockets=sockets
+    sockets = [SocketStatus(address=each) for each in addresses]
+    new = ProcessGeneration(
+        number=2, state=ProcessState.SERVING, accepted=accepted, sockets=sockets
     )
-    upgrade = m.UpgradeStatus(
-        id="u", state=m.UpgradeState.FLIPPED, generation=2, unproven=2, streams=streams
+    upgrade = UpgradeStatus(
+        id="u", state=UpgradeState.FLIPPED, generation=2, unproven=2, streams=streams
     )
-    launcher = m.LauncherStatus(
-        sequence=1, mode=m.Mode.TRANSPARENT, generations=[new], upgrade=upgrade
-    )
+    launcher = LauncherStatus(sequence=1, mode=Mode.TRANSPARENT, generations=[new], upgrade=upgrade)
     journal = begun(COMMAND, "image", "image", 0.0)
     assert after_a_minute(window_ended, journal, launcher).probation is probation

@@ -3,7 +3,7 @@
 import pytest
 
 from hotupgrade_agent.probe.probe import evaluate
-from hotupgrade_api.resource import Expect
+from hotupgrade_api.health import Expect
 
 DEEP = b"[" * 5_000 + b"]" * 5_000
 UP = b'{"status": "UP", "db": {"ok": true, "lag": 3}}'

@@ -6,8 +6,8 @@ import pytest
 
 from hotupgrade_agent.fetch.aws_signature import AwsCredentials, signed_headers
 from hotupgrade_agent.fetch.s3_access import region_of
+from hotupgrade_api.artifact import S3Source
 from hotupgrade_api.http_url import HttpUrl
-from hotupgrade_api.resource import S3Source
 from hotupgrade_api.s3_url import s3_url
 
 AWS = "s3.eu-central-1.amazonaws.com"

@@ -4,7 +4,7 @@ import pytest
 
 from hotupgrade_agent.settings import Settings, SettingsError, start_logging
 from hotupgrade_api import pod_layout as layout
-from hotupgrade_api.resource import Health, HttpGet
+from hotupgrade_api.health import Health, HttpGet
 
 NEEDED = {
     layout.ENV_POD_NAME: "web-1",

@@ -17,9 +17,9 @@ from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_agent.upgrade.keeping import Step
 from hotupgrade_agent.upgrade.pair import Pair
 from hotupgrade_agent.upgrade.start_times import has_timeout
-from hotupgrade_api.agent_messages import PodState
 from hotupgrade_api.handoff import Handoff
-from hotupgrade_api.launcher_messages import UpgradeState
+from hotupgrade_api.launcher_status import UpgradeState
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.stop_first import Permit
 from hotupgrade_api.twin import Part, Role
 from tests.unit.agent.paired_launchers import NEW, app, launcher

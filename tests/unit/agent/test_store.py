@@ -13,7 +13,7 @@ from hotupgrade_agent.store import KEPT_REVISIONS, Store
 from hotupgrade_agent.upgrade.journal import begun
 from hotupgrade_api.agent_messages import UpgradeCommand
 from hotupgrade_api.image_copy import IMAGES
-from hotupgrade_api.launcher_messages import Program
+from hotupgrade_api.launcher_commands import Program
 from hotupgrade_api.store_records import (
     BLOBS,
     CURRENT,

@@ -17,9 +17,9 @@ from hotupgrade_agent.upgrade.journal import (
 )
 from hotupgrade_agent.upgrade.next_action import WITH_NEW_PROCESS, Action, next_action
 from hotupgrade_agent.upgrade.transition import is_overtaken, transition
-from hotupgrade_api.agent_messages import FINAL, FailureReason, PodState, UpgradeCommand
+from hotupgrade_api.agent_messages import FailureReason, UpgradeCommand
 from hotupgrade_api.handoff import Handoff
-from hotupgrade_api.launcher_messages import (
+from hotupgrade_api.launcher_status import (
     Base,
     LauncherStatus,
     Mode,
@@ -29,6 +29,7 @@ from hotupgrade_api.launcher_messages import (
     UpgradeState,
     UpgradeStatus,
 )
+from hotupgrade_api.pod_state import FINAL, PodState
 
 COMMAND = UpgradeCommand(pod_uid="p", hot_upgrade_uid="h", revision="r2", id="u1")
 

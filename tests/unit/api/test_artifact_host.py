@@ -2,9 +2,7 @@
 
 import pytest
 
-from hotupgrade_api.artifact_host import Host, host_of, reached_first
-from hotupgrade_api.proxies import Proxies
-from hotupgrade_api.resource import (
+from hotupgrade_api.artifact import (
     Artifact,
     HttpSource,
     OciSource,
@@ -12,6 +10,8 @@ from hotupgrade_api.resource import (
     S3Source,
     Source,
 )
+from hotupgrade_api.artifact_host import Host, host_of, reached_first
+from hotupgrade_api.proxies import Proxies
 
 
 def http(url: str) -> Source:

@@ -5,7 +5,8 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from hotupgrade_api.resource import Artifact, Pause, Step, StepAnalysis, Strategy
+from hotupgrade_api.artifact import Artifact
+from hotupgrade_api.strategy import Pause, Step, StepAnalysis, Strategy
 from hotupgrade_operator.objects.kube.pod_template import Container
 from hotupgrade_operator.objects.workload import Workload
 from tests.unit.deploy.argocd import ROOT, run, shipped

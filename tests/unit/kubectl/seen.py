@@ -5,7 +5,7 @@ from typing import Any
 
 import msgspec
 
-from hotupgrade_api.resource import Artifact
+from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.revision import revision_of
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.objects.snapshot import Snapshot

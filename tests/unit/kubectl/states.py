@@ -6,7 +6,7 @@ from typing import Any
 
 import msgspec
 
-from hotupgrade_api.resource import Pause, Step, StepAnalysis, Strategy, StrategyType
+from hotupgrade_api.strategy import Pause, Step, StepAnalysis, Strategy, StrategyType
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_operator.features.analysis.evaluation import Outcome
 from tests.worlds.analysed_upgrade import MEASURE, watched

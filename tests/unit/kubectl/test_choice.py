@@ -8,7 +8,7 @@ import pytest
 
 from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.handoff import Overlap
-from hotupgrade_api.resource import HotUpgradeSpec
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_kubectl.lint import enabling
 from hotupgrade_kubectl.lint.choice import SHORT_WINDOW, Options, chosen, for_workloads, revised
 from hotupgrade_kubectl.lint.document import Document

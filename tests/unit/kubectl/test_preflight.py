@@ -7,10 +7,7 @@ import msgspec
 import pytest
 
 from hotupgrade_api.handoff import Handoff, HandoffResources
-from hotupgrade_api.resource import (
-    Health,
-    TcpSocket,
-)
+from hotupgrade_api.health import Health, TcpSocket
 from hotupgrade_api.traffic_routing import TrafficRouting
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.objects.pod import Pod

@@ -4,12 +4,7 @@ import pytest
 from prometheus_client import generate_latest
 
 from hotupgrade_agent.telemetry import metrics
-from hotupgrade_api.launcher_messages import (
-    LauncherStatus,
-    Mode,
-    ProcessGeneration,
-    ProcessState,
-)
+from hotupgrade_api.launcher_status import LauncherStatus, Mode, ProcessGeneration, ProcessState
 from hotupgrade_kubectl.objects.agent_metrics import Process, Processes, read, summary
 
 

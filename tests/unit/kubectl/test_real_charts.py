@@ -10,7 +10,7 @@ import msgspec
 import pytest
 
 from hotupgrade_api.artifact import is_whole_image
-from hotupgrade_api.resource import HotUpgradeSpec
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_kubectl.lint.choice import Options, chosen
 from hotupgrade_kubectl.lint.enabling import new_spec
 from hotupgrade_operator.admission.holds.changed_workload import AlsoHeld, hold

@@ -5,8 +5,8 @@ import re
 import msgspec
 import pytest
 
+from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.request import Request, Verb
-from hotupgrade_api.resource import Artifact
 from hotupgrade_api.revision import revision_of
 from hotupgrade_kubectl.commands.request_check import refusal
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from hotupgrade_api import plain_text
+from hotupgrade_api.artifact import OciSource, Source
 from hotupgrade_api.artifact_host import host_of_source
 from hotupgrade_api.command_order import attempt_of
 from hotupgrade_api.handoff import Activation, ListenSocket
@@ -17,7 +18,6 @@ from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.json_input import pruned
 from hotupgrade_api.proxies import Proxies
-from hotupgrade_api.resource import OciSource, Source
 from hotupgrade_operator.admission.injection.launcher_command import RUN
 from hotupgrade_operator.admission.injection.removal import without_injection
 from hotupgrade_operator.features.analysis import cel

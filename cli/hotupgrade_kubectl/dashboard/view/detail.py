@@ -4,8 +4,8 @@ from collections.abc import Sequence
 from datetime import datetime
 
 from hotupgrade_api.http_url import without_secrets
-from hotupgrade_api.resource import Step
 from hotupgrade_api.resource_status import PreflightLevel
+from hotupgrade_api.strategy import Step
 from hotupgrade_kubectl.dashboard.view import words
 from hotupgrade_kubectl.dashboard.view.buttons import Button, Rights, buttons
 from hotupgrade_kubectl.dashboard.view.listing import Summary, summary

@@ -2,8 +2,9 @@
 
 from datetime import datetime
 
+from hotupgrade_api.analysis_status import MetricPhase
 from hotupgrade_api.http_url import without_secrets
-from hotupgrade_api.resource_status import MetricPhase, Phase
+from hotupgrade_api.resource_status import Phase
 from hotupgrade_kubectl.dashboard.view import words
 from hotupgrade_kubectl.dashboard.view.words import Label, Tone
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade

@@ -3,9 +3,9 @@
 import math
 import re
 
+from hotupgrade_api.analysis import Metric
+from hotupgrade_api.analysis_status import MetricPhase, MetricStatus
 from hotupgrade_api.http_url import without_secrets
-from hotupgrade_api.resource import Metric
-from hotupgrade_api.resource_status import MetricPhase, MetricStatus
 from hotupgrade_kubectl.dashboard.view.words import Label, Tone, View
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 

@@ -16,9 +16,9 @@ from hotupgrade_operator.admission.injection_reader import spec_for_new_pod
 from hotupgrade_operator.clients.api.call import ApiError, api_call
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.objects.kube.labels import node_name
-from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.kube.resource import WORKLOAD_KINDS, Object
 from hotupgrade_operator.objects.records import watched_set
-from hotupgrade_operator.objects.records.hold import HOLD_FIELDS, hold_record, read_hold
+from hotupgrade_operator.objects.records.hold import hold_record, read_hold
 from hotupgrade_operator.objects.workload_reader import read_workload
 from hotupgrade_operator.release.delivery.facts import Facts
 from hotupgrade_operator.release.delivery.table import delivery
@@ -63,7 +63,7 @@ class ControllerWebhook:
     async def _admitted(self, request: Request) -> Object | None:
         """Returns the object to store, or None to deny the request."""
         made, before = request.object, request.old_object
-        if made["kind"] in HOLD_FIELDS:
+        if made["kind"] in WORKLOAD_KINDS:
             return _with_status(before, made) if before and hold_record(made) else made
         if request.operation == "DELETE" and held_controllers.has_ended(made):
             return made

@@ -11,7 +11,8 @@ from collections.abc import Iterable
 import msgspec
 from aiohttp import web
 
-from hotupgrade_api.resource import ANNOTATION_ROLLED, LABEL_NAME, WorkloadRef
+from hotupgrade_api.resource import ANNOTATION_ROLLED, LABEL_NAME
+from hotupgrade_api.spec import WorkloadRef
 from hotupgrade_operator.admission.admission_review import Name, allowed, changes, read_request
 from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.cluster import Cluster

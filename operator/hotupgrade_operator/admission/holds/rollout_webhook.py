@@ -7,7 +7,8 @@ from dataclasses import replace
 import msgspec
 from aiohttp import web
 
-from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec
+from hotupgrade_api.resource import LABEL_NAME
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.admission import admission_review
 from hotupgrade_operator.admission.admission_review import Name, Request
 from hotupgrade_operator.admission.holds.changed_workload import AlsoHeld, hold

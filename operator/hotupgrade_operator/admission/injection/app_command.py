@@ -2,7 +2,7 @@
 
 import msgspec
 
-from hotupgrade_api.resource import HotUpgradeSpec
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.admission.injection.eligibility import NotInjected
 from hotupgrade_operator.admission.injection.inputs import Injection
 from hotupgrade_operator.objects.kube.resource import Object

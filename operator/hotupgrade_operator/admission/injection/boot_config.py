@@ -2,12 +2,13 @@
 
 import msgspec
 
-from hotupgrade_api.agent_messages import BootConfig
+from hotupgrade_api.artifact import Artifact
+from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.image_copy import image_digest
-from hotupgrade_api.launcher_messages import Base
-from hotupgrade_api.resource import Artifact, HotUpgradeSpec, NewPodsRevision, OnFetchFailure
+from hotupgrade_api.launcher_status import Base
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import program_of
+from hotupgrade_api.spec import HotUpgradeSpec, NewPodsRevision, OnFetchFailure
 from hotupgrade_api.stop_first import StartedVersion
 from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.records.data_version import DataVersion

@@ -9,10 +9,11 @@ from collections.abc import Mapping
 import msgspec
 
 from hotupgrade_api import pod_layout as layout
-from hotupgrade_api.agent_messages import AUDIENCE, BootConfig, HealthDefault
+from hotupgrade_api.agent_messages import AUDIENCE, HealthDefault
 from hotupgrade_api.artifact import Artifact
+from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.proxies import HTTP_PROXY, HTTPS_PROXY, NO_PROXY
-from hotupgrade_api.resource import HotUpgradeSpec
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.admission.injection import agent_user
 from hotupgrade_operator.admission.injection.container_resources import CAP_OPTION, Allocation
 from hotupgrade_operator.admission.injection.inputs import Injection

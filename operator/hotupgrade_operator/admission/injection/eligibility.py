@@ -5,7 +5,8 @@ from collections.abc import Collection
 import msgspec
 
 from hotupgrade_api.injection_record import InjectionRecord
-from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec, WorkloadRef
+from hotupgrade_api.resource import LABEL_NAME
+from hotupgrade_api.spec import HotUpgradeSpec, WorkloadRef
 from hotupgrade_operator.objects.kube import ownership
 from hotupgrade_operator.objects.kube.pod_template import app_container
 from hotupgrade_operator.objects.kube.resource import Object

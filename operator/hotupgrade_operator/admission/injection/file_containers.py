@@ -11,7 +11,7 @@ from collections.abc import Collection
 import msgspec
 
 from hotupgrade_api import pod_layout as layout
-from hotupgrade_api.agent_messages import BootConfig
+from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.image_copy import (
     IMAGES,
     LISTING,

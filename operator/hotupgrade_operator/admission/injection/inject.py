@@ -10,8 +10,9 @@ from collections.abc import Sequence
 import msgspec
 
 from hotupgrade_api import pod_layout as layout
-from hotupgrade_api.agent_messages import BootConfig, HealthDefault
+from hotupgrade_api.agent_messages import HealthDefault
 from hotupgrade_api.artifact import is_whole_image
+from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.injection_record import InjectionRecord, SharedState
 from hotupgrade_api.restart import Restart
 from hotupgrade_operator.admission.injection import (

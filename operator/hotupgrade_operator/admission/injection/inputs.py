@@ -3,10 +3,10 @@
 from dataclasses import dataclass
 
 from hotupgrade_api import pod_layout as layout
-from hotupgrade_api.agent_messages import BootConfig
+from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.proxies import Proxies
-from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_api.restart import Restart
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.admission.injection import twin_container
 from hotupgrade_operator.objects.kube.limit_range import Range
 from hotupgrade_operator.release.model.image_view import NO_IMAGES, ImageView

@@ -8,8 +8,8 @@ from collections.abc import Callable, Collection
 
 from hotupgrade_api import pod_layout as layout
 from hotupgrade_api.handoff import Activation, SignalProfile
-from hotupgrade_api.launcher_messages import Mode
-from hotupgrade_api.resource import HotUpgradeSpec
+from hotupgrade_api.launcher_status import Mode
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_api.store_records import LAUNCHER
 from hotupgrade_operator.objects.kube.env_expansion import literal
 from hotupgrade_operator.objects.kube.pod_spec import GATE

@@ -9,7 +9,7 @@ from hotupgrade_api import clock
 from hotupgrade_api.agent_messages import AUDIENCE, AgentStatus
 from hotupgrade_api.http_url import without_secrets
 from hotupgrade_api.json_input import decode
-from hotupgrade_api.launcher_messages import LauncherStatus
+from hotupgrade_api.launcher_status import LauncherStatus
 from hotupgrade_operator.clients.api.call import decode_answer
 from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.objects.kube.resource import Resource

@@ -12,7 +12,6 @@ from hotupgrade_api.agent_messages import (
     AgentError,
     AgentStatus,
     OwnerUpdate,
-    PodState,
     ReachAnswer,
     ReachRequest,
     TargetedCommand,
@@ -22,6 +21,7 @@ from hotupgrade_api.agent_messages import (
 from hotupgrade_api.http_url import without_secrets
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.later_reasons import QUERY, STATUS_PATH
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_operator.clients.agents.answer import AgentIdentity, TokenReviews, read_status
 from hotupgrade_operator.clients.agents.connection import Answer
 from hotupgrade_operator.clients.agents.pool import AgentConnections, KeptConnections

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from kubernetes.aio import client
 
-from hotupgrade_api.resource import HotUpgradeSpec
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.clients.api.call import ApiError, decode_answer
 from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.clients.expiring import Expiring

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 import msgspec
 from kubernetes.aio import client
 
-from hotupgrade_api.resource import WorkloadRef
+from hotupgrade_api.spec import WorkloadRef
 from hotupgrade_operator.clients.api.call import ApiError, Items, api_call, decode_answer
 from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.objects.kube.dry_run import DryRun

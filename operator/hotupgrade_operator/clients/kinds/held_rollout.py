@@ -31,7 +31,7 @@ LOOK_SECONDS, MAX_LOOKS = 0.1, 20
 
 
 class HeldRollout:
-    """kind: of the workloads, one of HOLD_FIELDS. Every method raises ApiError."""
+    """kind: of the workloads, one of WORKLOAD_KINDS. Every method raises ApiError."""
 
     def __init__(self, api: client.ApiClient, kind: str, *, enabled: bool) -> None:
         """enabled: whether the operator may write what the workload's controller compares."""

@@ -6,7 +6,8 @@ from contextlib import contextmanager
 
 from kubernetes.aio import client
 
-from hotupgrade_api.resource import LABEL_NAME, WorkloadRef
+from hotupgrade_api.resource import LABEL_NAME
+from hotupgrade_api.spec import WorkloadRef
 from hotupgrade_operator.clients.api.list_watch import ListWatch, described
 from hotupgrade_operator.clients.api.object_client import ObjectClient, ObjectList
 from hotupgrade_operator.objects.kube.resource import ALL_NAMESPACES, PODS, ObjectKey, Subscriber

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 import msgspec
 from kubernetes.aio import client
 
-from hotupgrade_api.resource import WorkloadRef
+from hotupgrade_api.spec import WorkloadRef
 from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.objects.kube.ownership import Owner, owns
 from hotupgrade_operator.objects.kube.resource import workloads

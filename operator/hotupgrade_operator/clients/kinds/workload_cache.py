@@ -6,12 +6,11 @@ from functools import partial
 
 from kubernetes.aio import client
 
-from hotupgrade_api.resource import WorkloadRef
+from hotupgrade_api.spec import WorkloadRef
 from hotupgrade_operator.clients.api.call import api_errors
 from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.clients.api.watched_answers import Answer, WatchedAnswers
-from hotupgrade_operator.objects.kube.resource import ObjectKey, Watching, workloads
-from hotupgrade_operator.objects.records.hold import HOLD_FIELDS
+from hotupgrade_operator.objects.kube.resource import WORKLOAD_KINDS, ObjectKey, Watching, workloads
 from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.objects.workload_reader import read_workload
 
@@ -26,10 +25,11 @@ class WorkloadCache:
     """ReplicaSets are not watched, because a cluster has many, and few are upgraded."""
 
     def __init__(self, api: client.ApiClient, watching: Watching) -> None:
-        kinds = (*HOLD_FIELDS, "ReplicaSet")
+        kinds = (*WORKLOAD_KINDS, "ReplicaSet")
         self._clients = {kind: ObjectClient(api, workloads(kind)) for kind in kinds}
         self._kinds = {
-            kind: _Kind(WatchedAnswers(partial(watching, workloads(kind)))) for kind in HOLD_FIELDS
+            kind: _Kind(WatchedAnswers(partial(watching, workloads(kind))))
+            for kind in WORKLOAD_KINDS
         }
         self._last_read: dict[ObjectKey, tuple[_Kind, ObjectKey]] = {}  # by HotUpgrade
 

@@ -12,8 +12,9 @@ import logging
 from msgspec.structs import replace
 
 from hotupgrade_api import clock
-from hotupgrade_api.agent_messages import FINAL, AgentStatus, PodState, Progress, RollbackRequest
+from hotupgrade_api.agent_messages import AgentStatus, Progress, RollbackRequest
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
+from hotupgrade_api.pod_state import FINAL, PodState
 from hotupgrade_api.stop_first import Permit, StartedVersion
 from hotupgrade_api.twin import Role
 from hotupgrade_operator.clients.agents.client import AgentRefused, Agents, AgentUnreachable

@@ -8,7 +8,7 @@ import msgspec
 
 from hotupgrade_api import clock
 from hotupgrade_api.agent_messages import trust_digest
-from hotupgrade_api.resource import WorkloadRef
+from hotupgrade_api.spec import WorkloadRef
 from hotupgrade_operator.admission.injection.inject import without_injection
 from hotupgrade_operator.clients.agents.client import Agents
 from hotupgrade_operator.clients.certs.rotation import CertificateRotation

@@ -5,7 +5,7 @@ from typing import TypeVar
 
 from kubernetes.aio import client
 
-from hotupgrade_api.resource import WorkloadRef
+from hotupgrade_api.spec import WorkloadRef
 from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.api.list_watch import list_all
 from hotupgrade_operator.clients.api.object_client import ObjectClient, ObjectList, namespace_labels
@@ -22,11 +22,11 @@ from hotupgrade_operator.objects.kube.label_selections import (
 from hotupgrade_operator.objects.kube.resource import (
     BUDGETS,
     SERVICES,
+    WORKLOAD_KINDS,
     ObjectName,
     Resource,
     workloads,
 )
-from hotupgrade_operator.objects.records.hold import HOLD_FIELDS
 
 T = TypeVar("T", bound=ObjectName)
 
@@ -55,7 +55,7 @@ class SelectionReader:
 
     async def _of_workloads(self, namespace: str, ref: WorkloadRef) -> list[Selection]:
         found: list[Selection] = []
-        for kind in HOLD_FIELDS:
+        for kind in WORKLOAD_KINDS:
             for each in await self._list(workloads(kind), namespace, SelectingWorkload):
                 found += each.selections(
                     kind, is_own=(kind, each.metadata.name) == (ref.kind, ref.name)

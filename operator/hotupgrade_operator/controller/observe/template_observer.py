@@ -10,8 +10,7 @@ from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.controller.observe.selection_reader import SelectionReader
 from hotupgrade_operator.objects.kube.label_selections import reading, selecting
 from hotupgrade_operator.objects.kube.ownership import TEMPLATE_HASH
-from hotupgrade_operator.objects.kube.resource import ObjectKey
-from hotupgrade_operator.objects.records.hold import HOLD_FIELDS
+from hotupgrade_operator.objects.kube.resource import WORKLOAD_KINDS, ObjectKey
 from hotupgrade_operator.objects.records.revision_labels import REVISION_HASH
 from hotupgrade_operator.objects.template_edit import NO_EDIT, TemplateEdit, former_template
 from hotupgrade_operator.release.model.image_source import follows_workload
@@ -35,7 +34,9 @@ class TemplateObserver:
         workload, spec = seen.workload, seen.spec
         app = workload.app(spec.container)
         if not (
-            follows_workload(spec.artifact) and app.name and spec.workload_ref.kind in HOLD_FIELDS
+            follows_workload(spec.artifact)
+            and app.name
+            and spec.workload_ref.kind in WORKLOAD_KINDS
         ):
             return NO_EDIT
         image = seen.memory.last_stable_image or app.image

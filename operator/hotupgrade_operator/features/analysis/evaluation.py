@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import Enum
 
-from hotupgrade_api.resource import Metric
+from hotupgrade_api.analysis import Metric
 from hotupgrade_operator.features.analysis import cel
 from hotupgrade_operator.features.analysis.cel import EvaluationError, Kind
 

@@ -16,10 +16,11 @@ from datetime import datetime
 
 import msgspec
 
-from hotupgrade_api.analysis import Analysis
+from hotupgrade_api.analysis import Analysis, Metric
+from hotupgrade_api.analysis_status import MetricPhase, MetricStatus
 from hotupgrade_api.plain_text import plain
-from hotupgrade_api.resource import HotUpgradeSpec, Metric
-from hotupgrade_api.resource_status import MetricPhase, MetricStatus, RememberedStatus
+from hotupgrade_api.resource_status import RememberedStatus
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.features.analysis.evaluation import Evaluation, Outcome
 from hotupgrade_operator.features.analysis.rank_test import rank_test_of
 from hotupgrade_operator.objects.kube.timestamps import format_time

@@ -20,7 +20,7 @@ from functools import partial
 from itertools import pairwise
 
 from hotupgrade_api.analysis import ProcessComparison
-from hotupgrade_api.launcher_messages import ProcessGeneration
+from hotupgrade_api.launcher_status import ProcessGeneration
 from hotupgrade_operator.features.analysis.evaluation import Evaluation, Outcome
 
 # Smaller differences are noise: a run of the garbage collector, or one more arena.

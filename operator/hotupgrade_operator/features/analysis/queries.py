@@ -9,8 +9,10 @@ from itertools import accumulate
 
 from msgspec import structs
 
-from hotupgrade_api.resource import Analysis, AnalysisProvider, HotUpgradeSpec, Metric
-from hotupgrade_api.resource_status import MetricPhase, RememberedStatus
+from hotupgrade_api.analysis import Analysis, AnalysisProvider, Metric
+from hotupgrade_api.analysis_status import MetricPhase
+from hotupgrade_api.resource_status import RememberedStatus
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.features.analysis.processes import PodSample
 from hotupgrade_operator.features.analysis.rank_test import rank_test_of
 from hotupgrade_operator.features.analysis.webhook import WebhookRequest, WebhookVersion

@@ -7,7 +7,7 @@ import msgspec
 from msgspec.structs import replace
 
 from hotupgrade_api.analysis import MAX_METRICS, Analysis, AnalysisTemplateSpec, Metric
-from hotupgrade_api.resource import HotUpgradeSpec
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.features.analysis import validation
 from hotupgrade_operator.features.analysis.validation import AnalysisHosts
 from hotupgrade_operator.release.model.features import CheckedAnalysis

@@ -4,8 +4,8 @@ import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from hotupgrade_api.analysis import AnalysisWebhook, Prometheus
-from hotupgrade_api.resource import Analysis, AnalysisProvider, HotUpgradeSpec, Metric
+from hotupgrade_api.analysis import Analysis, AnalysisProvider, AnalysisWebhook, Metric, Prometheus
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.features.analysis import cel, rank_test, webhook
 from hotupgrade_operator.features.analysis.evaluation import variables
 from hotupgrade_operator.features.analysis.queries import VARIABLES, unknown_variables

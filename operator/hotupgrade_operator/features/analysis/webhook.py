@@ -8,8 +8,8 @@ from http import HTTPStatus
 
 import msgspec
 
+from hotupgrade_api.analysis import Metric
 from hotupgrade_api.json_input import decode
-from hotupgrade_api.resource import Metric
 from hotupgrade_api.wire import Wire
 from hotupgrade_operator.features.analysis.cel import EvaluationError, Kind
 from hotupgrade_operator.features.analysis.evaluation import (

@@ -10,7 +10,8 @@ from typing import ClassVar, Protocol, TypeVar
 import msgspec
 
 from hotupgrade_api.json_input import decode_or
-from hotupgrade_api.resource import LABEL_HELD, WorkloadRef
+from hotupgrade_api.resource import LABEL_HELD
+from hotupgrade_api.spec import WorkloadRef
 from hotupgrade_operator.objects.kube import json_patch
 from hotupgrade_operator.objects.kube.ownership import Owner
 from hotupgrade_operator.objects.kube.resource import Object, Resource

@@ -6,7 +6,7 @@ Two processes use more CPU and memory than one. An autoscaler would take that fo
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
-from hotupgrade_api.resource import AutoscalingMode, WorkloadRef
+from hotupgrade_api.spec import AutoscalingMode, WorkloadRef
 from hotupgrade_operator.features.autoscalers.autoscaler import Autoscaler, held_for, name_of
 from hotupgrade_operator.features.autoscalers.misreadings import Misreading
 from hotupgrade_operator.release.model import actions

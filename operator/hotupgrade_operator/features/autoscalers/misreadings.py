@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from decimal import Decimal
 
-from hotupgrade_api.resource import AutoscalingMode, HotUpgradeSpec
+from hotupgrade_api.spec import AutoscalingMode, HotUpgradeSpec
 from hotupgrade_operator.features.autoscalers.resource_autoscaler import (
     Adjustment,
     Metric,

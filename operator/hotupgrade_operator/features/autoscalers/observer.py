@@ -3,7 +3,7 @@
 import asyncio
 from dataclasses import replace
 
-from hotupgrade_api.resource import AutoscalingMode, WorkloadRef
+from hotupgrade_api.spec import AutoscalingMode, WorkloadRef
 from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.features.autoscalers.client import Autoscalers
 from hotupgrade_operator.features.autoscalers.holding import (

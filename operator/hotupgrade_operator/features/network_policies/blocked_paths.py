@@ -8,7 +8,7 @@ a path may not be in force yet.
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from hotupgrade_api.resource import NetworkPolicyMode
+from hotupgrade_api.network_policy import NetworkPolicyMode
 from hotupgrade_operator.features.network_policies.connections import Allowed, Decision, Decisions
 from hotupgrade_operator.features.network_policies.paths import NetworkView, Path
 from hotupgrade_operator.features.network_policies.types import Direction, Policy

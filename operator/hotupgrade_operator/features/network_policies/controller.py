@@ -13,7 +13,7 @@ from kubernetes.aio import client
 
 from hotupgrade_api.agent_messages import ReachRequest
 from hotupgrade_api.artifact_host import reached_first
-from hotupgrade_api.resource import NetworkPolicyMode
+from hotupgrade_api.network_policy import NetworkPolicyMode
 from hotupgrade_operator.clients.agents.client import Agents
 from hotupgrade_operator.clients.api.call import ApiError, api_call
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache

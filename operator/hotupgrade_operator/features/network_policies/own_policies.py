@@ -11,8 +11,11 @@ from collections.abc import Iterator, Mapping
 
 import msgspec
 
-from hotupgrade_api import resource
+from hotupgrade_api import network_policy, resource
+from hotupgrade_api.artifact import IMAGE_REVISION
+from hotupgrade_api.network_policy import NetworkPolicy, NetworkPolicyMode
 from hotupgrade_api.revision import program_of
+from hotupgrade_api.spec import NewPodsRevision
 from hotupgrade_operator.features.network_policies.connections import Decisions
 from hotupgrade_operator.features.network_policies.paths import DNS_PORTS, NetworkView
 from hotupgrade_operator.features.network_policies.types import (
@@ -52,13 +55,13 @@ def is_own(policy: Policy, hot_upgrade: str) -> bool:
 
 def desired_policies(
     hot_upgrade: str,
-    network: resource.NetworkPolicy,
+    network: NetworkPolicy,
     view: NetworkView,
     fetching: frozenset[str],
     operator: Peer,
 ) -> tuple[Policy, ...]:
     """`fetching` names the pods that fetch or are about to. `operator` selects the operator."""
-    if network.mode is not resource.NetworkPolicyMode.MANAGE:
+    if network.mode is not NetworkPolicyMode.MANAGE:
         return ()
     agents = tuple(Port(port=port) for port in sorted(set(view.agent_ports.values())))
     # No peer selects an operator in its node's network everywhere: with Cilium, a block of
@@ -84,7 +87,7 @@ def desired_policies(
     return tuple(policies)
 
 
-def _egress(network: resource.NetworkPolicy, view: NetworkView) -> Iterator[EgressRule]:
+def _egress(network: NetworkPolicy, view: NetworkView) -> Iterator[EgressRule]:
     if view.host is not None and not view.host.address:
         yield EgressRule(ports=tuple(Port(p, port) for port in DNS_PORTS for p in ("UDP", "TCP")))
     for rule in network.egress:
@@ -92,7 +95,7 @@ def _egress(network: resource.NetworkPolicy, view: NetworkView) -> Iterator[Egre
         yield EgressRule(peers=(_peer(rule),), ports=ports)
 
 
-def _peer(rule: resource.EgressRule) -> Peer:
+def _peer(rule: network_policy.EgressRule) -> Peer:
     """Without namespaceLabels, podLabels select in the HotUpgrade's namespace."""
     if rule.cidr:
         return Peer(ip_block=IPBlock(rule.cidr))
@@ -144,9 +147,9 @@ def fetching_pods(wanted: Wanted, plan: Plan, booting: frozenset[str]) -> frozen
         and pod.agent.progress
         and pod.agent.progress.state in UNFETCHED
     }
-    latest = wanted.spec.new_pods.revision is resource.NewPodsRevision.LATEST
+    latest = wanted.spec.new_pods.revision is NewPodsRevision.LATEST
     revisions = (wanted.seen.status.stable_revision, wanted.seen.status.fallback_revision)
-    booted = set(map(program_of, revisions)) - {resource.IMAGE_REVISION, ""}
+    booted = set(map(program_of, revisions)) - {IMAGE_REVISION, ""}
     boots = bool(booted) or (latest and wanted.spec.artifact is not None)
     return frozenset(running | _told_to_fetch(plan) | (booting if boots else frozenset()))
 

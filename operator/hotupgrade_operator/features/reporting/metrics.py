@@ -3,8 +3,9 @@
 from collections import Counter
 from datetime import datetime
 
-from hotupgrade_api.resource import IMAGE_REVISION
-from hotupgrade_api.resource_status import HotUpgradeStatus, MetricPhase
+from hotupgrade_api.analysis_status import MetricPhase
+from hotupgrade_api.artifact import IMAGE_REVISION
+from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.release.model.standing import REPORTED, reported
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout.plan import Plan

@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterable
 
 import msgspec
 
-from hotupgrade_api.resource import WorkloadRef
+from hotupgrade_api.spec import WorkloadRef
 from hotupgrade_operator.objects.kube.resource import Object
 
 TEMPLATE_HASH = "pod-template-hash"  # a label that a Deployment sets on its ReplicaSets

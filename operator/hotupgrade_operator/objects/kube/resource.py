@@ -48,6 +48,8 @@ EVENTS = Resource("", "v1", "events")
 NAMESPACES = Resource("", "v1", "namespaces")
 PODS = Resource("", "v1", "pods")
 SERVICES = Resource("", "v1", "services")
+# The kinds of apps/v1 whose controllers roll out a changed pod template.
+WORKLOAD_KINDS = ("Deployment", "StatefulSet", "DaemonSet")
 
 
 def workloads(kind: str) -> Resource:

@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterator
 
 from hotupgrade_api.health import LATER_KINDS
 from hotupgrade_api.injection_record import SharedState
-from hotupgrade_api.resource import HotUpgradeSpec
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.objects.default_probes import unusable
 from hotupgrade_operator.objects.kube.pod_template import POD_SPEC, Container, Probe
 from hotupgrade_operator.objects.kube.termination import Termination

@@ -6,7 +6,8 @@ Each check returns why a pod cannot, or an empty text.
 from collections.abc import Collection, Iterable, Mapping
 
 from hotupgrade_api.image_copy import image_digest
-from hotupgrade_api.resource import HotUpgradeSpec, StrategyType
+from hotupgrade_api.spec import HotUpgradeSpec
+from hotupgrade_api.strategy import StrategyType
 from hotupgrade_operator.objects.records.image_container import NO_PERMISSION, reader_name
 from hotupgrade_operator.release.model import second_process, standing
 from hotupgrade_operator.release.model.image_source import image_source

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from hotupgrade_api.artifact import is_whole_image
 from hotupgrade_api.handoff import GoBack, HandoffMode
-from hotupgrade_api.resource import HotUpgradeSpec
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.release.delivery.facts import Facts
 from hotupgrade_operator.release.delivery.overlap_checks import lasting_mounts
 from hotupgrade_operator.release.model.delivery import Finding

@@ -27,7 +27,8 @@ from functools import lru_cache
 
 from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.image_copy import image_digest
-from hotupgrade_api.resource import HotUpgradeSpec, StrategyType
+from hotupgrade_api.spec import HotUpgradeSpec
+from hotupgrade_api.strategy import StrategyType
 from hotupgrade_operator.release.delivery import (
     cluster_checks,
     init_checks,

@@ -2,7 +2,8 @@
 
 from collections.abc import Iterator
 
-from hotupgrade_api.resource import ArtifactRequires, StrategyType
+from hotupgrade_api.artifact import ArtifactRequires
+from hotupgrade_api.strategy import StrategyType
 from hotupgrade_operator.objects.app_init_containers import TEMPORARY
 from hotupgrade_operator.objects.kube.pod_status import LOAD_BALANCER_GATES
 from hotupgrade_operator.objects.kube.pod_template import POD_SPEC

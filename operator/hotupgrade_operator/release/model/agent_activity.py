@@ -5,8 +5,9 @@ A change that is missed delays a release. One that is reported in vain costs a p
 
 from msgspec.structs import replace
 
-from hotupgrade_api.agent_messages import FINAL, AgentStatus, FailureReason, PodState
-from hotupgrade_api.resource import NetworkPolicyMode
+from hotupgrade_api.agent_messages import AgentStatus, FailureReason
+from hotupgrade_api.network_policy import NetworkPolicyMode
+from hotupgrade_api.pod_state import FINAL, PodState
 from hotupgrade_api.twin import Part
 from hotupgrade_operator.release.model.identity import keeps_connections, signs
 from hotupgrade_operator.release.model.image_source import image_source

@@ -5,7 +5,7 @@ The ports are the defaults of the products. A database, a cache or another HTTP 
 
 from collections.abc import Iterator
 
-from hotupgrade_api.launcher_messages import LauncherStatus, ProcessState
+from hotupgrade_api.launcher_status import LauncherStatus, ProcessState
 from hotupgrade_operator.release.model.observation import Observation
 
 SERVICES = {

@@ -10,9 +10,8 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from hotupgrade_api.image_copy import image_digest
-from hotupgrade_api.image_status import ImageConfig
-from hotupgrade_api.resource import HotUpgradeSpec
-from hotupgrade_api.resource_status import ResolvedImage
+from hotupgrade_api.image_status import ImageConfig, ResolvedImage
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.objects.kube.pod_template import Container
 from hotupgrade_operator.objects.records.inspection import SIGNALS, Question, digest_of
 from hotupgrade_operator.objects.workload import Workload

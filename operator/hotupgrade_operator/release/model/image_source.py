@@ -4,10 +4,10 @@ import re
 
 from msgspec.structs import replace
 
-from hotupgrade_api.artifact import OciScope, is_whole_image
+from hotupgrade_api.artifact import Artifact, OciScope, OciSource, is_whole_image
 from hotupgrade_api.image_copy import image_digest
-from hotupgrade_api.resource import Artifact, OciSource, WorkloadRef
-from hotupgrade_api.resource_status import ResolvedImage
+from hotupgrade_api.image_status import ResolvedImage
+from hotupgrade_api.spec import WorkloadRef
 
 TAG = re.compile(r":[^:/@]+\Z")  # a colon before the last slash belongs to the registry's port
 DOCKER_HUB = re.compile(r"\A((index\.)?docker\.io/)?(library/)?")

@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 from typing import Self
 
 from hotupgrade_api.image_status import ImageConfig
-from hotupgrade_api.resource import HotUpgradeSpec
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.objects.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.objects.records.inspection import Program, Question
 from hotupgrade_operator.release.model.memory import Memory

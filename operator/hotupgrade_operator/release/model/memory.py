@@ -11,12 +11,8 @@ from typing import Any, Self
 
 from msgspec.structs import replace
 
-from hotupgrade_api.resource_status import (
-    HotUpgradeStatus,
-    PreflightLevel,
-    RememberedStatus,
-    ResolvedImage,
-)
+from hotupgrade_api.image_status import ResolvedImage
+from hotupgrade_api.resource_status import HotUpgradeStatus, PreflightLevel, RememberedStatus
 from hotupgrade_api.upgrade_record import Method, Result, UpgradeRecord
 from hotupgrade_operator.release.model.causes import Why
 from hotupgrade_operator.release.model.condition import ConditionType, PreflightCheck, Reason

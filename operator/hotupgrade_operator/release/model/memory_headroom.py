@@ -7,7 +7,7 @@ there is room. The launcher's guard/memory.go has the same rule.
 
 import msgspec
 
-from hotupgrade_api.launcher_messages import LauncherStatus, ProcessGeneration, ProcessState
+from hotupgrade_api.launcher_status import LauncherStatus, ProcessGeneration, ProcessState
 from hotupgrade_operator.objects.records.enlargement import MEBIBYTE
 
 KILL_PERCENT = 95

@@ -9,9 +9,9 @@ from datetime import datetime
 
 from msgspec.structs import replace
 
-from hotupgrade_api.analysis import Analysis, AnalysisProvider
-from hotupgrade_api.resource import HotUpgradeSpec, Metric
-from hotupgrade_api.resource_status import MetricPhase, MetricStatus
+from hotupgrade_api.analysis import Analysis, AnalysisProvider, Metric
+from hotupgrade_api.analysis_status import MetricPhase, MetricStatus
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.wanted import Wanted

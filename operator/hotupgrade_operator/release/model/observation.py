@@ -12,19 +12,16 @@ from typing import Self
 
 import msgspec
 
-from hotupgrade_api.agent_messages import AgentStatus, PodState, Progress
+from hotupgrade_api.agent_messages import AgentStatus, Progress
+from hotupgrade_api.artifact import IMAGE_REVISION, OciSource
 from hotupgrade_api.image_copy import copy_name
 from hotupgrade_api.image_status import ImageConfig
 from hotupgrade_api.injection_record import InjectionRecord
-from hotupgrade_api.launcher_messages import LauncherStatus
-from hotupgrade_api.resource import (
-    IMAGE_REVISION,
-    LABEL_NAME,
-    HotUpgradeSpec,
-    OciSource,
-    WorkloadRef,
-)
+from hotupgrade_api.launcher_status import LauncherStatus
+from hotupgrade_api.pod_state import PodState
+from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_api.spec import HotUpgradeSpec, WorkloadRef
 from hotupgrade_api.stop_first import Permit, StopProgress
 from hotupgrade_operator.objects.admitted_pod import NOT_ASKED, Admission
 from hotupgrade_operator.objects.kube import managed_fields

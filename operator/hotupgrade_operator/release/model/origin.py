@@ -11,8 +11,8 @@ A pod with an agent counts as upgraded only by the exact name: `runs_its_image` 
 from collections.abc import Collection, Mapping, Sequence
 from itertools import takewhile
 
+from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.image_copy import image_digest
-from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.release.model.image_source import repository_of, tag_of
 from hotupgrade_operator.release.model.observation import Observation, PodObservation

@@ -8,9 +8,10 @@ from dataclasses import dataclass, field
 
 from msgspec.structs import replace
 
+from hotupgrade_api.artifact import ArtifactRequires
 from hotupgrade_api.image_copy import AppContainer
-from hotupgrade_api.resource import ArtifactRequires, HotUpgradeSpec
-from hotupgrade_api.resource_status import ResolvedImage
+from hotupgrade_api.image_status import ResolvedImage
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.release.model.causes import NO_CAUSE, Why
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.image_source import with_digest

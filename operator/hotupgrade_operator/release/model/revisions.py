@@ -3,10 +3,11 @@
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from hotupgrade_api.launcher_messages import Base
-from hotupgrade_api.resource import IMAGE_REVISION, Artifact, HotUpgradeSpec
+from hotupgrade_api.artifact import IMAGE_REVISION, Artifact
+from hotupgrade_api.launcher_status import Base
 from hotupgrade_api.resource_status import HistoryEntry, RememberedStatus
 from hotupgrade_api.revision import program_of, restart_of, revision_of, with_restart
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.objects.kube.timestamps import format_unix_time
 from hotupgrade_operator.release.model.image_source import follows_workload, with_digest
 from hotupgrade_operator.release.model.observation import Observation

@@ -3,9 +3,10 @@
 A start without enough memory or CPU would harm the process that serves.
 """
 
-from hotupgrade_api.agent_messages import FINAL, AgentStatus
+from hotupgrade_api.agent_messages import AgentStatus
 from hotupgrade_api.handoff import Handoff, HandoffResources
-from hotupgrade_api.launcher_messages import LauncherStatus, ProcessState
+from hotupgrade_api.launcher_status import LauncherStatus, ProcessState
+from hotupgrade_api.pod_state import FINAL
 from hotupgrade_operator.release.model.memory_headroom import live_processes
 from hotupgrade_operator.release.model.observation import PodObservation
 from hotupgrade_operator.release.model.wanted import AssessedPod

@@ -11,9 +11,10 @@ from functools import cached_property
 import msgspec
 from msgspec.structs import replace
 
-from hotupgrade_api.agent_messages import FINAL, FailureReason, PodState, Progress
+from hotupgrade_api.agent_messages import FailureReason, Progress
+from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.command_order import command_id, is_older
-from hotupgrade_api.resource import IMAGE_REVISION
+from hotupgrade_api.pod_state import FINAL, PodState
 from hotupgrade_api.revision import program_of, restart_of
 from hotupgrade_api.stop_first import Permit
 from hotupgrade_operator.release.model.wanted import AssessedPod

@@ -5,7 +5,7 @@ A revision is made for one image, so a pod with another image goes back to its o
 
 from collections.abc import Collection, Iterable
 
-from hotupgrade_api.resource import IMAGE_REVISION
+from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.revision import program_of, restart_of
 from hotupgrade_api.stop_first import Permit
 from hotupgrade_operator.objects.kube.timestamps import format_unix_time, is_before

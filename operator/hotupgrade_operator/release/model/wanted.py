@@ -6,11 +6,13 @@ from enum import Enum, auto
 from functools import cached_property
 from types import MappingProxyType
 
-from hotupgrade_api.agent_messages import FINAL
-from hotupgrade_api.artifact import OciScope
-from hotupgrade_api.resource import IMAGE_REVISION, HotUpgradeSpec, Step
-from hotupgrade_api.resource_status import RememberedStatus, ResolvedImage
+from hotupgrade_api.artifact import IMAGE_REVISION, OciScope
+from hotupgrade_api.image_status import ResolvedImage
+from hotupgrade_api.pod_state import FINAL
+from hotupgrade_api.resource_status import RememberedStatus
 from hotupgrade_api.revision import program_of
+from hotupgrade_api.spec import HotUpgradeSpec
+from hotupgrade_api.strategy import Step
 from hotupgrade_operator.objects.kube.pod_template import Container
 from hotupgrade_operator.release.model.delivery import CheckResults, Delivery
 from hotupgrade_operator.release.model.image_process import ImageFacts

@@ -9,8 +9,8 @@ from msgspec.structs import replace
 from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.stop_first import StartedVersion
+from hotupgrade_operator.objects.kube.resource import WORKLOAD_KINDS
 from hotupgrade_operator.objects.records.data_version import DataVersion
-from hotupgrade_operator.objects.records.hold import HOLD_FIELDS
 from hotupgrade_operator.release.model.actions import (
     Action,
     PlanSoFar,
@@ -27,7 +27,7 @@ from hotupgrade_operator.release.ways.started_version import data_revision, vers
 def stored_first(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> tuple[Action, ...]:
     """Puts the annotation before the plan's actions. No pod gets a permit to stop if that fails."""
     workload, ref = wanted.seen.workload, wanted.seen.spec.workload_ref
-    if not (workload.found and ref.api_version == APPS and ref.kind in HOLD_FIELDS):
+    if not (workload.found and ref.api_version == APPS and ref.kind in WORKLOAD_KINDS):
         return so_far.actions
     # A user who has removed the template's label wants plain pods.
     has_data = wanted.delivery.keeps_data and workload.hot_upgrade == wanted.seen.name

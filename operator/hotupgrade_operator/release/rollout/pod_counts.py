@@ -1,6 +1,6 @@
 """Counts pods by their standing, so that the steps and the status agree on each number."""
 
-from hotupgrade_api.agent_messages import PodState
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_operator.release.delivery.table import pod_obstacles
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.standing import (

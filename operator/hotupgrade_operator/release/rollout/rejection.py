@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from hotupgrade_api.agent_messages import FailureReason
-from hotupgrade_api.resource_status import MetricPhase
+from hotupgrade_api.analysis_status import MetricPhase
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.release.delivery.table import may_roll
 from hotupgrade_operator.release.model.condition import Reason

@@ -4,9 +4,10 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
+from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.image_copy import image_digest
-from hotupgrade_api.resource import IMAGE_REVISION
-from hotupgrade_api.resource_status import RememberedStatus, StableImage
+from hotupgrade_api.image_status import StableImage
+from hotupgrade_api.resource_status import RememberedStatus
 from hotupgrade_api.restart import OF_TEMPLATE
 from hotupgrade_api.revision import program_of, restart_of
 from hotupgrade_operator.release.model.history import Remembered

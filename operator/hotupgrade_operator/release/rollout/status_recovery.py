@@ -8,8 +8,8 @@ from datetime import datetime
 
 from msgspec.structs import replace
 
+from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.command_order import attempt_of
-from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.resource_status import Rollout
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.stop_first import StartedVersion

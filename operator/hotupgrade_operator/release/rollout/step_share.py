@@ -7,8 +7,9 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from hotupgrade_api.resource import HotUpgradeSpec, Step
 from hotupgrade_api.scalars import IntOrPercent
+from hotupgrade_api.spec import HotUpgradeSpec
+from hotupgrade_api.strategy import Step
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.standing import Standing, Standings

@@ -12,8 +12,8 @@ from datetime import datetime
 import msgspec
 from msgspec.structs import replace
 
-from hotupgrade_api.resource import Step
-from hotupgrade_api.resource_status import MetricPhase
+from hotupgrade_api.analysis_status import MetricPhase
+from hotupgrade_api.strategy import Step
 from hotupgrade_operator.objects.kube.timestamps import EPOCH, format_time, seconds_since
 from hotupgrade_operator.release.model import metric_results, route_state
 from hotupgrade_operator.release.model.memory import Memory

@@ -1,12 +1,12 @@
 """Decides all conditions of a HotUpgrade, its phase and status.delivery."""
 
 from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.analysis_status import MetricPhase
 from hotupgrade_api.resource_status import (
     DeliveryStatus,
     DeliveryWay,
     HistoryEntry,
     HotUpgradeStatus,
-    MetricPhase,
     Phase,
     PreflightLevel,
 )

@@ -1,6 +1,6 @@
 """Reports how many connections each pod has on its old and its new process."""
 
-from hotupgrade_api.launcher_messages import ProcessState
+from hotupgrade_api.launcher_status import ProcessState
 from hotupgrade_api.pod_connections import PodConnections
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted

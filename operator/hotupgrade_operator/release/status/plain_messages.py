@@ -7,12 +7,12 @@ from typing import TypeVar
 from msgspec.structs import replace
 
 from hotupgrade_api import plain_text
+from hotupgrade_api.analysis_status import MetricStatus
 from hotupgrade_api.resource_status import (
     Condition,
     FailedPod,
     HistoryEntry,
     HotUpgradeStatus,
-    MetricStatus,
     PreflightFinding,
 )
 

@@ -5,9 +5,9 @@ from collections.abc import Callable, Iterator, Sequence
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.handoff import Handoff, HandoffResources
-from hotupgrade_api.launcher_messages import LauncherStatus, Mode, ProcessGeneration, ProcessState
-from hotupgrade_api.resource import HotUpgradeSpec
+from hotupgrade_api.launcher_status import LauncherStatus, Mode, ProcessGeneration, ProcessState
 from hotupgrade_api.resource_status import PreflightFinding, PreflightLevel
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.release.delivery.lifecycle_checks import unhonoured_in_pod
 from hotupgrade_operator.release.delivery.pod_checks import MORE_MEMORY, missing_twin, no_cpu
 from hotupgrade_operator.release.model import second_process

@@ -6,8 +6,8 @@ features/network_policies.
 
 from collections.abc import Iterator, Sequence
 
-from hotupgrade_api.resource import AutoscalingMode
 from hotupgrade_api.resource_status import PreflightFinding, PreflightLevel
+from hotupgrade_api.spec import AutoscalingMode
 from hotupgrade_operator.objects.kube.pod_template import Container
 from hotupgrade_operator.release.model.condition import PreflightCheck, Reason
 from hotupgrade_operator.release.model.delivery import CheckResults, Finding

@@ -5,8 +5,9 @@ from datetime import datetime
 
 from msgspec.structs import replace
 
+from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.plain_text import one_line
-from hotupgrade_api.resource import IMAGE_REVISION, LABEL_NAME
+from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_api.resource_status import (
     Condition,
     DeliveryStatus,

@@ -2,8 +2,9 @@
 
 from msgspec.structs import replace
 
+from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.plain_text import one_line
-from hotupgrade_api.resource import IMAGE_REVISION, LABEL_HELD
+from hotupgrade_api.resource import LABEL_HELD
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
 from hotupgrade_api.revision import program_of, restart_of
 from hotupgrade_api.upgrade_record import Author, Result, UpgradeRecord

@@ -3,8 +3,9 @@
 import msgspec
 from msgspec.structs import replace
 
-from hotupgrade_api.resource import IMAGE_REVISION
-from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus, MetricStatus, Phase
+from hotupgrade_api.analysis_status import MetricStatus
+from hotupgrade_api.artifact import IMAGE_REVISION
+from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus, Phase
 from hotupgrade_api.revision import restart_of
 from hotupgrade_api.upgrade_record import MeasuredValue, Method, Result, UpgradeRecord
 from hotupgrade_operator.release.model.causes import NO_CAUSE, CauseId, Why

@@ -6,10 +6,10 @@ from pathlib import PurePosixPath
 
 import msgspec
 
-from hotupgrade_api.artifact import ARCHIVES, is_whole_image
+from hotupgrade_api.artifact import ARCHIVES, Artifact, PlatformArtifact, Source, is_whole_image
 from hotupgrade_api.artifact_host import host_of_source
 from hotupgrade_api.http_url import without_secrets
-from hotupgrade_api.resource import Artifact, HotUpgradeSpec, PlatformArtifact, Source
+from hotupgrade_api.spec import HotUpgradeSpec
 
 PLATFORMS = ("linux/amd64", "linux/arm64")  # the launcher's
 MAX_URL_CHARACTERS = 100  # in a message

@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 
 import msgspec
 
+from hotupgrade_api.artifact import Artifact, ArtifactRequires
 from hotupgrade_api.handoff import (
     Activation,
     Handoff,
@@ -15,17 +16,11 @@ from hotupgrade_api.handoff import (
     Overlap,
     SignalProfile,
 )
-from hotupgrade_api.resource import (
-    Artifact,
-    ArtifactRequires,
-    EgressRule,
-    Health,
-    HotUpgradeSpec,
-    Step,
-    Strategy,
-    StrategyType,
-)
+from hotupgrade_api.health import Health
+from hotupgrade_api.network_policy import EgressRule
 from hotupgrade_api.restart import RestartOn
+from hotupgrade_api.spec import HotUpgradeSpec
+from hotupgrade_api.strategy import Step, Strategy, StrategyType
 from hotupgrade_operator.objects.kube.labels import FORM, is_key, is_value
 from hotupgrade_operator.release.model.image_source import follows_workload
 from hotupgrade_operator.release.validation.artifact import artifact_problem, folder_problem

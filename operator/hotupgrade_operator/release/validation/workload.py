@@ -2,7 +2,8 @@
 
 from collections.abc import Sequence
 
-from hotupgrade_api.resource import Artifact, HotUpgradeSpec, WorkloadRef
+from hotupgrade_api.artifact import Artifact
+from hotupgrade_api.spec import HotUpgradeSpec, WorkloadRef
 from hotupgrade_operator.objects.kube.pod_template import Container
 from hotupgrade_operator.objects.records.image_container import runner_in_image
 from hotupgrade_operator.objects.workload import Workload

@@ -13,8 +13,8 @@ from hotupgrade_api.agent_messages import AgentStatus
 from hotupgrade_api.artifact import is_whole_image
 from hotupgrade_api.handoff import Activation, Handoff, HandoffMode
 from hotupgrade_api.injection_record import InjectionRecord
-from hotupgrade_api.launcher_messages import Mode
-from hotupgrade_api.resource import HotUpgradeSpec
+from hotupgrade_api.launcher_status import Mode
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.objects.kube.object_references import watched_kinds
 
 # A launcher handles each of these as a stop, whatever its options are.

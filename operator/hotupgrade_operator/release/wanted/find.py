@@ -8,9 +8,10 @@ from datetime import datetime
 
 import msgspec
 
-from hotupgrade_api.resource import IMAGE_REVISION, HotUpgradeSpec
-from hotupgrade_api.resource_status import ResolvedImage
+from hotupgrade_api.artifact import IMAGE_REVISION
+from hotupgrade_api.image_status import ResolvedImage
 from hotupgrade_api.revision import program_of
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.release.delivery.facts import Facts
 from hotupgrade_operator.release.delivery.table import delivery, forecast, may_roll

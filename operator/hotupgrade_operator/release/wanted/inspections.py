@@ -11,8 +11,7 @@ from datetime import datetime
 
 import msgspec
 
-from hotupgrade_api.image_status import ImageConfig
-from hotupgrade_api.resource_status import ResolvedImage
+from hotupgrade_api.image_status import ImageConfig, ResolvedImage
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.records.inspection import InspectionPod, Program, Question, outcome
 from hotupgrade_operator.release.model import image_process

@@ -9,10 +9,10 @@ from datetime import datetime
 
 from msgspec.structs import replace
 
-from hotupgrade_api.artifact import Artifact
+from hotupgrade_api.artifact import IMAGE_REVISION, Artifact
 from hotupgrade_api.boot_config import BootConfig
-from hotupgrade_api.resource import IMAGE_REVISION
-from hotupgrade_api.resource_status import HistoryEntry, ResolvedImage
+from hotupgrade_api.image_status import ResolvedImage
+from hotupgrade_api.resource_status import HistoryEntry
 from hotupgrade_api.revision import program_of, revision_of
 from hotupgrade_api.stop_first import StartedVersion
 from hotupgrade_operator.objects.kube.timestamps import format_time

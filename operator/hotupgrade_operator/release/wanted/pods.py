@@ -10,8 +10,8 @@ from typing import Any
 
 from msgspec.structs import astuple, replace
 
-from hotupgrade_api.resource import HotUpgradeSpec, OnFetchFailure
 from hotupgrade_api.revision import program_of, restart_of
+from hotupgrade_api.spec import HotUpgradeSpec, OnFetchFailure
 from hotupgrade_operator.objects.kube.object_references import watched_kinds
 from hotupgrade_operator.objects.kube.pod_template import Container
 from hotupgrade_operator.objects.kube.rollout_rules import RolloutRules

@@ -23,10 +23,10 @@ from enum import Enum, auto
 from msgspec.structs import replace
 
 from hotupgrade_api.request import Verb, parse
-from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_api.resource_status import HistoryEntry
 from hotupgrade_api.restart import ObjectChanges, Restart
 from hotupgrade_api.revision import program_of, restart_of, revision_of, with_restart
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.template_settings import TemplateSettings
 from hotupgrade_operator.release.model.condition import DECIDED

@@ -8,8 +8,8 @@ import msgspec
 from msgspec.structs import replace
 
 from hotupgrade_api.json_input import decode
-from hotupgrade_api.resource import AutoscalingMode, HotUpgradeSpec
 from hotupgrade_api.resource_status import RememberedStatus
+from hotupgrade_api.spec import AutoscalingMode, HotUpgradeSpec
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.resolution import Invalid

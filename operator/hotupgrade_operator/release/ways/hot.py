@@ -12,8 +12,8 @@ from datetime import datetime
 from typing import Protocol
 
 from hotupgrade_api.agent_messages import FailureReason
-from hotupgrade_api.artifact import OciScope
-from hotupgrade_api.resource import HotUpgradeSpec, OciSource
+from hotupgrade_api.artifact import OciScope, OciSource
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.release.model.actions import Action, PlanSoFar
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.resolution import Resolution

@@ -11,11 +11,12 @@ from dataclasses import dataclass, replace
 
 import msgspec
 
+from hotupgrade_api.artifact import IMAGE_REVISION, OciSource
 from hotupgrade_api.image_copy import AppContainer, Brought, image_digest
+from hotupgrade_api.image_status import ResolvedImage
 from hotupgrade_api.json_input import decode
-from hotupgrade_api.resource import IMAGE_REVISION, HotUpgradeSpec, OciSource
-from hotupgrade_api.resource_status import ResolvedImage
 from hotupgrade_api.revision import program_of, revision_of
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.objects.records.image_container import (
     COMPARER,
     LISTER,

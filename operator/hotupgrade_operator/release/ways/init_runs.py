@@ -6,10 +6,10 @@ because the kubelet runs them again for a new sandbox, such as after a restart o
 
 from dataclasses import replace
 
+from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.init_run import InitRuns, container_name
 from hotupgrade_api.pod_state import PodState
-from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.app_init_containers import Reruns
 from hotupgrade_operator.release.model.actions import (

@@ -18,8 +18,9 @@ from datetime import UTC, datetime
 
 import msgspec
 
-from hotupgrade_api.agent_messages import FINAL, Progress
+from hotupgrade_api.agent_messages import Progress
 from hotupgrade_api.image_copy import image_digest
+from hotupgrade_api.pod_state import FINAL
 from hotupgrade_api.restart import Values
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.twin import ContainerVersion, Role

@@ -13,9 +13,8 @@ from collections.abc import Sequence
 from datetime import datetime, timedelta
 
 from hotupgrade_api.artifact import OciScope
-from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_api.resource_status import Rollout
-from hotupgrade_api.spec import MissedInjection
+from hotupgrade_api.spec import HotUpgradeSpec, MissedInjection
 from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
 from hotupgrade_operator.objects.records.single_pod import (
     is_attached_again,

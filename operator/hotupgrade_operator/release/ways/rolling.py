@@ -15,8 +15,11 @@ from enum import Enum, auto
 
 from msgspec.structs import replace
 
-from hotupgrade_api.resource import ANNOTATION_ROLLED, HotUpgradeSpec, OciSource
-from hotupgrade_api.resource_status import ResolvedImage, Rollout
+from hotupgrade_api.artifact import OciSource
+from hotupgrade_api.image_status import ResolvedImage
+from hotupgrade_api.resource import ANNOTATION_ROLLED
+from hotupgrade_api.resource_status import Rollout
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
 from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.release.delivery.table import may_roll, pod_obstacles

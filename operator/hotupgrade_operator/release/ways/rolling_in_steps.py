@@ -9,7 +9,7 @@ their image from the webhook. The hold ends after the rollback window.
 from collections.abc import Sequence
 from datetime import datetime
 
-from hotupgrade_api.resource import IMAGE_REVISION
+from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.release.delivery.table import pod_obstacles
 from hotupgrade_operator.release.model.actions import ReplacePods

@@ -7,9 +7,11 @@ that image, and the agent waits for the copy.
 from collections.abc import Sequence
 from datetime import UTC, datetime
 
-from hotupgrade_api.agent_messages import FailureReason, PodState, Progress
+from hotupgrade_api.agent_messages import FailureReason, Progress
+from hotupgrade_api.artifact import OciSource
 from hotupgrade_api.image_copy import copy_name
-from hotupgrade_api.resource import HotUpgradeSpec, OciSource
+from hotupgrade_api.pod_state import PodState
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.records.image_container import PREFIX, ImageContainer
 from hotupgrade_operator.release.delivery.pod_checks import MAY_NOT_UPGRADE, forbidden_container

@@ -9,9 +9,9 @@ from collections.abc import Iterable
 
 from msgspec.structs import replace
 
+from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.boot_config import BootConfig
-from hotupgrade_api.launcher_messages import Base
-from hotupgrade_api.resource import IMAGE_REVISION
+from hotupgrade_api.launcher_status import Base
 from hotupgrade_api.resource_status import RememberedStatus
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.stop_first import Permit, StartedVersion

@@ -9,11 +9,13 @@ An app that stops first never runs in the twin: keeper.py changes its image.
 from dataclasses import replace
 from datetime import datetime
 
-from hotupgrade_api.agent_messages import FINAL, AgentStatus, FailureReason, Progress
+from hotupgrade_api.agent_messages import AgentStatus, FailureReason, Progress
+from hotupgrade_api.artifact import OciSource
 from hotupgrade_api.image_copy import image_digest
-from hotupgrade_api.resource import HotUpgradeSpec, OciSource
-from hotupgrade_api.resource_status import ResolvedImage
+from hotupgrade_api.image_status import ResolvedImage
+from hotupgrade_api.pod_state import FINAL
 from hotupgrade_api.revision import program_of
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_api.twin import ContainerVersion, Part, Role
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.twin_pod import ImageChange, TwinPod

@@ -7,8 +7,8 @@ import hashlib
 from dataclasses import dataclass
 from datetime import datetime
 
+from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.image_copy import image_digest
-from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.records.image_container import PREFIX, ImageContainer

@@ -8,7 +8,7 @@ way. missed_injection.py replaces these pods.
 
 from datetime import datetime
 
-from hotupgrade_api.resource import IMAGE_REVISION
+from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.release.delivery.table import may_roll

@@ -14,7 +14,7 @@ from hotupgrade_agent.fetch.staging import stage
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_api.agent_messages import FailureReason
-from hotupgrade_api.resource import Artifact, HttpSource, Source
+from hotupgrade_api.artifact import Artifact, HttpSource, Source
 from tests.functional.agent.agent_process import Pod, revision
 from tests.functional.launcher_process import free_port, go_server, listens, until
 

@@ -13,8 +13,8 @@ from hotupgrade_agent.fetch.retry import RetryPolicy
 from hotupgrade_agent.fetch.staging import stage
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade.failure import Failed
+from hotupgrade_api.artifact import Artifact, HttpSource, SecretRef, Source
 from hotupgrade_api.proxies import Proxies
-from hotupgrade_api.resource import Artifact, HttpSource, SecretRef, Source
 from tests.functional.agent.mounted_secret import secret
 from tests.functional.network.raw_server import answer, serving
 from tests.functional.network.tls import served_by_tls, server_pem

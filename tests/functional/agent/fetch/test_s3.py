@@ -15,8 +15,8 @@ from hotupgrade_agent.fetch.retry import RetryPolicy
 from hotupgrade_agent.fetch.staging import stage
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade.failure import Failed
+from hotupgrade_api.artifact import Artifact, S3Source, SecretRef, Source
 from hotupgrade_api.proxies import Proxies
-from hotupgrade_api.resource import Artifact, S3Source, SecretRef, Source
 from tests.functional.agent.agent_process import Pod
 from tests.functional.agent.fetch.s3_server import (
     ACCESS_KEY,

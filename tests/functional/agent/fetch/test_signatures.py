@@ -17,9 +17,7 @@ from hotupgrade_agent.fetch.retry import RetryPolicy
 from hotupgrade_agent.fetch.staging import stage
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade.failure import Failed
-from hotupgrade_api.launcher_messages import Program
-from hotupgrade_api.proxies import Proxies
-from hotupgrade_api.resource import (
+from hotupgrade_api.artifact import (
     Artifact,
     ArtifactFormat,
     CosignSignature,
@@ -28,6 +26,8 @@ from hotupgrade_api.resource import (
     Signature,
     Source,
 )
+from hotupgrade_api.launcher_commands import Program
+from hotupgrade_api.proxies import Proxies
 from hotupgrade_api.revision import revision_of
 from hotupgrade_api.store_records import RevisionRecord
 from tests.functional.agent.mounted_secret import secret

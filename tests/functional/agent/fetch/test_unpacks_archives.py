@@ -17,7 +17,7 @@ from hotupgrade_agent.fetch.size_limit import SizeLimit
 from hotupgrade_agent.folders import StagedFolders
 from hotupgrade_agent.upgrade.failure import Failed, advice_for_archive
 from hotupgrade_api.agent_messages import FailureReason
-from hotupgrade_api.resource import Artifact, ArtifactFormat
+from hotupgrade_api.artifact import Artifact, ArtifactFormat
 
 LIMIT = SizeLimit(1 << 20, 1 << 30)
 LONG = f"{'n' * 200}/{'n' * 200}"

@@ -19,13 +19,13 @@ import pytest
 
 from hotupgrade_agent.probe import http_probe, probe
 from hotupgrade_agent.probe.probe import ProbeResult
-from hotupgrade_api.launcher_messages import (
+from hotupgrade_api.health import Expect, Health, HttpGet
+from hotupgrade_api.launcher_status import (
     LauncherStatus,
     ProcessGeneration,
     ProcessState,
     SocketStatus,
 )
-from hotupgrade_api.resource import Expect, Health, HttpGet
 from tests.functional.launcher_process import (
     LauncherProcess,
     free_port,

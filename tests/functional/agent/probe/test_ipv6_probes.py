@@ -6,7 +6,7 @@ import pytest
 
 from hotupgrade_agent.probe.probe import probe
 from hotupgrade_api.health import Health, TcpSocket
-from hotupgrade_api.launcher_messages import ProcessGeneration, ProcessState, SocketStatus
+from hotupgrade_api.launcher_status import ProcessGeneration, ProcessState, SocketStatus
 
 
 def process(port: int, *hosts: str) -> ProcessGeneration:

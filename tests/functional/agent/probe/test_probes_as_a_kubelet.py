@@ -7,8 +7,8 @@ import json
 import pytest
 
 from hotupgrade_agent.probe.probe import probe
-from hotupgrade_api.launcher_messages import ProcessGeneration, ProcessState, SocketStatus
-from hotupgrade_api.resource import Health, HttpGet
+from hotupgrade_api.health import Health, HttpGet
+from hotupgrade_api.launcher_status import ProcessGeneration, ProcessState, SocketStatus
 from tests.functional.launcher_process import ROOT, go_build
 
 # The tests of the launcher's probers read the same file.

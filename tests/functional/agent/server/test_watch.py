@@ -8,7 +8,8 @@ from dataclasses import dataclass
 import msgspec
 import pytest
 
-from hotupgrade_api.agent_messages import FINAL, AgentStatus, PodState, RollbackRequest
+from hotupgrade_api.agent_messages import AgentStatus, RollbackRequest
+from hotupgrade_api.pod_state import FINAL, PodState
 from hotupgrade_operator.clients.agents.client import Agents, AgentUnreachable
 from hotupgrade_operator.release.model.agent_activity import skipped_states
 from tests.functional.agent.agent_process import POD_UID

@@ -16,17 +16,11 @@ from aiohttp import web
 from aiohttp.test_utils import TestServer
 
 from hotupgrade_api import pod_layout as layout
-from hotupgrade_api.agent_messages import BootConfig
+from hotupgrade_api.artifact import Artifact, HttpSource, OciSource, SecretRef, Source
+from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.image_copy import IMAGES, LIMIT, copy_name
-from hotupgrade_api.launcher_messages import Base
-from hotupgrade_api.resource import (
-    Artifact,
-    HttpSource,
-    OciSource,
-    OnFetchFailure,
-    SecretRef,
-    Source,
-)
+from hotupgrade_api.launcher_status import Base
+from hotupgrade_api.spec import OnFetchFailure
 from hotupgrade_api.store_records import LAUNCHER, RevisionRecord
 from tests.functional.agent.agent_process import Pod, revision
 from tests.functional.agent.artifact_server import Artifacts

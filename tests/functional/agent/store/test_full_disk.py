@@ -14,7 +14,7 @@ from hotupgrade_agent.fetch.staging import stage
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_api.agent_messages import FailureReason
-from hotupgrade_api.resource import Artifact, ArtifactFormat, HttpSource, Source
+from hotupgrade_api.artifact import Artifact, ArtifactFormat, HttpSource, Source
 from tests.functional.agent.artifact_server import Artifacts
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can mount a small disk")

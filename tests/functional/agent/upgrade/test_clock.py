@@ -10,9 +10,10 @@ from hotupgrade_agent.driver.pod_upgrade import PodUpgrade
 from hotupgrade_agent.launcher.client import LauncherClient
 from hotupgrade_agent.probe.health_checker import HealthChecker
 from hotupgrade_agent.store import Store
-from hotupgrade_api.agent_messages import FINAL, HealthDefault, PodState, UpgradeCommand
+from hotupgrade_api.agent_messages import HealthDefault, UpgradeCommand
 from hotupgrade_api.handoff import Handoff
-from hotupgrade_api.resource import Health
+from hotupgrade_api.health import Health
+from hotupgrade_api.pod_state import FINAL, PodState
 from tests.functional.launcher_process import LauncherProcess, free_port, go_server, listens, until
 
 WINDOW_SECONDS = 2

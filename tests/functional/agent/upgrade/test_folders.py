@@ -14,8 +14,8 @@ from hotupgrade_agent.fetch.retry import RetryPolicy
 from hotupgrade_agent.fetch.staging import stage
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade.failure import Failed
+from hotupgrade_api.artifact import Artifact, ArtifactFormat, HttpSource, Source
 from hotupgrade_api.image_copy import SET_BY_POD
-from hotupgrade_api.resource import Artifact, ArtifactFormat, HttpSource, Source
 from hotupgrade_api.revision import revision_of
 from hotupgrade_api.store_records import RevisionRecord
 from tests.functional.agent.added_containers import artifact_of, take

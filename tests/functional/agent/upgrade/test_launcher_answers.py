@@ -13,7 +13,8 @@ from hotupgrade_agent.driver.pod_upgrade import PodUpgrade
 from hotupgrade_agent.launcher.client import LauncherClient
 from hotupgrade_agent.probe.health_checker import HealthChecker
 from hotupgrade_agent.store import Store
-from hotupgrade_api.agent_messages import FINAL, HealthDefault, PodState, Progress, UpgradeCommand
+from hotupgrade_api.agent_messages import HealthDefault, Progress, UpgradeCommand
+from hotupgrade_api.pod_state import FINAL, PodState
 from tests.functional.agent.agent_process import Pod
 from tests.functional.agent.artifact_server import Artifacts
 from tests.functional.launcher_process import free_port, go_server, listens, until, versions

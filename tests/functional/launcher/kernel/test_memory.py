@@ -11,7 +11,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from hotupgrade_api.launcher_messages import LauncherStatus
+from hotupgrade_api.launcher_status import LauncherStatus
 from hotupgrade_operator.release.model.memory_headroom import Headroom, headroom_of
 from tests.functional.launcher.cgroups import move_into, new_cgroup
 from tests.functional.launcher_process import (

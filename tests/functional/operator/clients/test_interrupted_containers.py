@@ -3,8 +3,8 @@
 import msgspec
 import pytest
 
+from hotupgrade_api.artifact import OciSource
 from hotupgrade_api.image_copy import copy_name
-from hotupgrade_api.resource import OciSource
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.clients.kinds.ephemeral_containers import EphemeralContainers
 from hotupgrade_operator.objects.pod import Pod

@@ -31,7 +31,8 @@ import pytest
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
-from hotupgrade_api.resource import LABEL_HELD, WorkloadRef
+from hotupgrade_api.resource import LABEL_HELD
+from hotupgrade_api.spec import WorkloadRef
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.clients.api import call

@@ -11,7 +11,7 @@ from aiohttp import web
 from aiohttp.typedefs import Handler
 from kubernetes.aio import client
 
-from hotupgrade_api.resource import WorkloadRef
+from hotupgrade_api.spec import WorkloadRef
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.clients.api.call import ApiError

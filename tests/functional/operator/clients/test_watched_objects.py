@@ -9,8 +9,8 @@ import pytest
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
-from hotupgrade_api.resource import WorkloadRef
 from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_api.spec import WorkloadRef
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.clients.api.call import ApiError

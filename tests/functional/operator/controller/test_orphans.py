@@ -10,8 +10,9 @@ import msgspec
 import pytest
 
 from hotupgrade_api import clock
-from hotupgrade_api.agent_messages import AgentStatus, PodState, Progress, RollbackRequest
-from hotupgrade_api.launcher_messages import ProcessGeneration, ProcessState
+from hotupgrade_api.agent_messages import AgentStatus, Progress, RollbackRequest
+from hotupgrade_api.launcher_status import ProcessGeneration, ProcessState
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource import ANNOTATION_INJECTED, LABEL_HELD
 from hotupgrade_api.stop_first import Permit, StartedVersion, StopProgress
 from hotupgrade_api.twin import ANNOTATION_CHANGES, ANNOTATION_TWIN, Role

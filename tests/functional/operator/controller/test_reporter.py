@@ -11,7 +11,7 @@ from aiohttp import web
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
 
 from hotupgrade_api.notifications import Receiver, ReceiverSecret, ReceiverType, UpgradeEvent
-from hotupgrade_api.resource import Pause, Step, Strategy, StrategyType
+from hotupgrade_api.strategy import Pause, Step, Strategy, StrategyType
 from hotupgrade_demo.api_server import failure
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.features.plan import make_plan

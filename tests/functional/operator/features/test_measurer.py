@@ -7,8 +7,9 @@ from datetime import UTC, datetime, timedelta
 import msgspec
 import pytest
 
-from hotupgrade_api.resource import Analysis
-from hotupgrade_api.resource_status import HotUpgradeStatus, MetricStatus
+from hotupgrade_api.analysis import Analysis
+from hotupgrade_api.analysis_status import MetricStatus
+from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.features.analysis.evaluation import Outcome
 from hotupgrade_operator.features.analysis.queries import Upgrade, metric_query
 from hotupgrade_operator.features.analysis.webhook import WebhookPod, WebhookVersion

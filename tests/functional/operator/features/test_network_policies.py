@@ -9,9 +9,8 @@ from typing import Any
 import pytest
 from kubernetes.aio import client
 
-from hotupgrade_api import resource
 from hotupgrade_api.agent_messages import ReachRequest
-from hotupgrade_api.resource import EgressPort, EgressRule, NetworkPolicyMode
+from hotupgrade_api.network_policy import EgressPort, EgressRule, NetworkPolicy, NetworkPolicyMode
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
@@ -29,7 +28,7 @@ from tests.functional.operator.kopf_parts import watched_by_kopf
 from tests.functional.operator.operator_parts import Trouble, embedded_api, settings, until
 from tests.worlds import world
 
-MANAGE = resource.NetworkPolicy(
+MANAGE = NetworkPolicy(
     mode=NetworkPolicyMode.MANAGE,
     egress=[EgressRule(cidr="10.9.0.0/16", ports=[EgressPort(port=80)])],
 )
@@ -113,7 +112,7 @@ async def cluster(
             await asyncio.gather(watch, return_exceptions=True)
 
 
-def seen(asked: resource.NetworkPolicy) -> Observation:
+def seen(asked: NetworkPolicy) -> Observation:
     spec = world.spec(world.GOOD, network_policy=asked)
     status = HotUpgradeStatus()
     return Observation("app", "web", "u", 1, spec, status, (world.pod("web-1"),), trust="t")
@@ -181,7 +180,7 @@ async def test_upgrade_waits_until_the_pod_reaches_the_host() -> None:
 async def test_mode_verify_creates_no_policy_and_reports_the_blocked_path() -> None:
     async with cluster(answer=None) as there:
         await there.deny("Egress")
-        observed = seen(resource.NetworkPolicy())
+        observed = seen(NetworkPolicy())
         found = await there.network.prepare(find_wanted(observed, world.NOW), made(observed))
         assert not starts(found)
         assert there.ours() == []
@@ -196,7 +195,7 @@ async def test_another_mode_deletes_the_policies_of_mode_manage(mode: NetworkPol
         observed = seen(MANAGE)
         await there.network.prepare(find_wanted(observed, world.NOW), made(observed))
         assert there.ours() == ["Ingress"]
-        other = seen(resource.NetworkPolicy(mode=mode))
+        other = seen(NetworkPolicy(mode=mode))
         assert starts(await there.network.prepare(find_wanted(other, world.NOW), made(other)))
         assert there.ours() == []
 

@@ -3,7 +3,7 @@
 import asyncio
 from datetime import UTC, datetime
 
-from hotupgrade_api.resource import AnalysisProvider, Metric, Prometheus
+from hotupgrade_api.analysis import AnalysisProvider, Metric, Prometheus
 from hotupgrade_operator.features.analysis.measurer import MAX_AT_ONCE
 from hotupgrade_operator.features.analysis.queries import MetricQuery
 from tests.functional.operator.features.prometheus_server import prometheus_server, vector

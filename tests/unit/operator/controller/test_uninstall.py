@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from hotupgrade_api.resource import Pause, Step, Strategy
+from hotupgrade_api.strategy import Pause, Step, Strategy
 from hotupgrade_operator.controller.uninstall import blocker
 from tests.worlds.followed_image import upgraded
 from tests.worlds.world import BAD, GOOD, World, pod, spec, world

@@ -5,8 +5,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from hotupgrade_api.health import Exec, Grpc
-from hotupgrade_api.resource import Health, HttpGet, TcpSocket
+from hotupgrade_api.health import Exec, Grpc, Health, HttpGet, TcpSocket
 from hotupgrade_operator.objects.default_probes import DarkProbe, liveness, pace, readiness, startup
 
 PORTS = [{"name": "http", "containerPort": 8080}]

@@ -3,16 +3,10 @@
 from prometheus_client import CollectorRegistry, generate_latest
 
 from hotupgrade_api.agent_messages import AgentStatus
-from hotupgrade_api.launcher_messages import Base
-from hotupgrade_api.resource import HotUpgradeSpec, WorkloadRef
-from hotupgrade_api.resource_status import (
-    Condition,
-    HotUpgradeStatus,
-    MetricPhase,
-    MetricStatus,
-    Phase,
-    Weights,
-)
+from hotupgrade_api.analysis_status import MetricPhase, MetricStatus
+from hotupgrade_api.launcher_status import Base
+from hotupgrade_api.resource_status import Condition, HotUpgradeStatus, Phase, Weights
+from hotupgrade_api.spec import HotUpgradeSpec, WorkloadRef
 from hotupgrade_operator.features.reporting.metrics import hot_upgrade_metrics
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
 from hotupgrade_operator.release.model.revisions import Target

@@ -6,8 +6,8 @@ from typing import Any
 import msgspec
 import pytest
 
+from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.pod_layout import ENV_RESERVED_MEMORY
-from hotupgrade_api.resource import Artifact
 from hotupgrade_operator.admission.injection.inject import inject, inject_again
 from hotupgrade_operator.admission.injection.inputs import Injection
 from hotupgrade_operator.objects.kube.limit_range import Range

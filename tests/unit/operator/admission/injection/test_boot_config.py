@@ -3,21 +3,19 @@
 import msgspec
 import pytest
 
+from hotupgrade_api.artifact import Artifact, HttpSource, OciSource, Source
 from hotupgrade_api.image_copy import image_digest
-from hotupgrade_api.launcher_messages import Base
-from hotupgrade_api.resource import (
-    Artifact,
+from hotupgrade_api.image_status import ResolvedImage
+from hotupgrade_api.launcher_status import Base
+from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
+from hotupgrade_api.revision import revision_of
+from hotupgrade_api.spec import (
     HotUpgradeSpec,
-    HttpSource,
     NewPods,
     NewPodsRevision,
-    OciSource,
     OnFetchFailure,
-    Source,
     WorkloadRef,
 )
-from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus, ResolvedImage
-from hotupgrade_api.revision import revision_of
 from hotupgrade_operator.admission.injection.boot_config import boot_config
 
 

@@ -6,10 +6,10 @@ from typing import Any
 import pytest
 
 from hotupgrade_api import pod_layout as layout
-from hotupgrade_api.agent_messages import BootConfig
+from hotupgrade_api.artifact import Artifact, OciSource, Source
+from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.image_copy import copy_name
 from hotupgrade_api.injection_record import InjectionRecord
-from hotupgrade_api.resource import Artifact, OciSource, Source
 from hotupgrade_operator.admission.injection.inject import inject, inject_again, not_injected
 from hotupgrade_operator.admission.injection.inputs import Injection
 from tests.worlds.admitted_pods import (

@@ -8,7 +8,8 @@ import msgspec
 
 from hotupgrade_agent.settings import Settings
 from hotupgrade_api import pod_layout as layout
-from hotupgrade_api.agent_messages import BootConfig
+from hotupgrade_api.artifact import Artifact, HttpSource, OciSource, Source
+from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.handoff import (
     Activation,
     Handoff,
@@ -18,7 +19,6 @@ from hotupgrade_api.handoff import (
     SignalProfile,
 )
 from hotupgrade_api.proxies import Proxies
-from hotupgrade_api.resource import Artifact, HttpSource, OciSource, Source
 from hotupgrade_operator.admission.injection.inject import inject
 from hotupgrade_operator.objects.kube import env_expansion
 from tests.worlds.admitted_pods import Pod, pod, what

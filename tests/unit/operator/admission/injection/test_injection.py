@@ -8,6 +8,7 @@ import pytest
 
 from hotupgrade_api import pod_layout as layout
 from hotupgrade_api.agent_messages import HealthDefault
+from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.handoff import (
     Activation,
     Handoff,
@@ -19,7 +20,6 @@ from hotupgrade_api.handoff import (
     StopSignalName,
 )
 from hotupgrade_api.injection_record import InjectionRecord
-from hotupgrade_api.resource import Artifact
 from hotupgrade_operator.admission.injection.eligibility import NotInjected
 from hotupgrade_operator.admission.injection.inject import inject, not_injected, pod_patch
 from tests.worlds.admitted_pods import RUN, by_name, pod, record, what

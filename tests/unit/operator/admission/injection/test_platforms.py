@@ -6,8 +6,8 @@ from dataclasses import replace
 import pytest
 
 from hotupgrade_api import pod_layout as layout
-from hotupgrade_api.agent_messages import BootConfig
 from hotupgrade_api.artifact import Artifact, OciScope, OciSource, Source
+from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_operator.admission.injection.file_containers import followed_copier, image_container
 from hotupgrade_operator.admission.injection.inject import inject, inject_again
 from hotupgrade_operator.objects.app_changes import changed_fields

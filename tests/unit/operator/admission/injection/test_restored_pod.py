@@ -7,7 +7,7 @@ import pytest
 
 from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.boot_config import BootConfig
-from hotupgrade_api.launcher_messages import Base
+from hotupgrade_api.launcher_status import Base
 from hotupgrade_api.resource import LABEL_REVISION
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
 from hotupgrade_api.twin import ANNOTATION_APP

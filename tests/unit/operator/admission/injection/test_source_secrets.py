@@ -5,8 +5,8 @@ from dataclasses import replace
 import pytest
 
 from hotupgrade_api import pod_layout as layout
-from hotupgrade_api.agent_messages import BootConfig
-from hotupgrade_api.resource import Artifact, HttpSource, SecretRef, Source
+from hotupgrade_api.artifact import Artifact, HttpSource, SecretRef, Source
+from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_operator.admission.injection.inject import inject, without_injection
 from tests.worlds.admitted_pods import Pod, by_name, pod, record, what
 from tests.worlds.examples import assessed, spec

@@ -3,8 +3,8 @@
 import msgspec
 import pytest
 
-from hotupgrade_api.agent_messages import AgentStatus, PodState, Progress
-from hotupgrade_api.launcher_messages import (
+from hotupgrade_api.agent_messages import AgentStatus, Progress
+from hotupgrade_api.launcher_status import (
     Base,
     LauncherStatus,
     Mode,
@@ -12,6 +12,7 @@ from hotupgrade_api.launcher_messages import (
     ProcessState,
     SocketStatus,
 )
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_operator.clients.agents.answer import MAX_KEPT_BYTES, read_status
 
 GOOD = AgentStatus(

@@ -5,8 +5,8 @@ import asyncio
 import msgspec
 import pytest
 
-from hotupgrade_api.agent_messages import PodState
-from hotupgrade_api.launcher_messages import LauncherStatus, ProcessGeneration, ProcessState
+from hotupgrade_api.launcher_status import LauncherStatus, ProcessGeneration, ProcessState
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_operator.clients.agents.client import AgentRefused, AgentUnreachable
 from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.controller.observe.agent_poller import MAX_CONCURRENT

@@ -9,9 +9,10 @@ from dataclasses import dataclass, field
 import pytest
 from msgspec.structs import replace
 
-from hotupgrade_api.agent_messages import FailureReason, PodState
+from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.artifact import Artifact, OciSource, Source
 from hotupgrade_api.network_policy import NetworkPolicy, NetworkPolicyMode
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
 from hotupgrade_operator.clients.agents.client import AgentRefused, AgentUnreachable
 from hotupgrade_operator.clients.api.call import ApiError

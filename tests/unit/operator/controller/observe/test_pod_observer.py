@@ -2,9 +2,9 @@
 
 import msgspec
 
-from hotupgrade_api.agent_messages import PodState
 from hotupgrade_api.handoff import Handoff
 from hotupgrade_api.injection_record import InjectionRecord
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource import ANNOTATION_INJECTED
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.controller.observe.pod_observer import PodObserver

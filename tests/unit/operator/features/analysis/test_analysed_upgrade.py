@@ -6,11 +6,10 @@ from datetime import timedelta
 import pytest
 from msgspec import structs
 
-from hotupgrade_api.agent_messages import PodState
-from hotupgrade_api.resource import (
-    Step,
-)
-from hotupgrade_api.resource_status import MetricPhase, Phase
+from hotupgrade_api.analysis_status import MetricPhase
+from hotupgrade_api.pod_state import PodState
+from hotupgrade_api.resource_status import Phase
+from hotupgrade_api.strategy import Step
 from hotupgrade_operator.features.analysis.evaluation import Outcome
 from hotupgrade_operator.release.model.actions import Promote, RollBack
 from hotupgrade_operator.release.model.metric_results import PAUSING

@@ -2,7 +2,7 @@
 
 import pytest
 
-from hotupgrade_api.resource import Metric
+from hotupgrade_api.analysis import Metric
 from hotupgrade_operator.features.analysis.evaluation import Outcome, evaluate
 
 INFINITY, NAN = float("inf"), float("nan")

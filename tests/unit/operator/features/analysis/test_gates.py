@@ -6,8 +6,8 @@ import msgspec
 import pytest
 
 from hotupgrade_api.analysis import AnalysisProvider, AnalysisWebhook, Metric
-from hotupgrade_api.resource import Step
-from hotupgrade_api.resource_status import MetricPhase
+from hotupgrade_api.analysis_status import MetricPhase
+from hotupgrade_api.strategy import Step
 from hotupgrade_operator.features.analysis.evaluation import Outcome
 from hotupgrade_operator.features.analysis.webhook import MAX_BODY_BYTES, MAX_VALUES, judge
 from hotupgrade_operator.release.model.actions import StartRollingUpdate, StartUpgrade

@@ -7,18 +7,11 @@ from datetime import datetime, timedelta
 import msgspec
 import pytest
 
-from hotupgrade_api.resource import (
-    Analysis,
-    AnalysisProvider,
-    HotUpgradeSpec,
-    Metric,
-    Pause,
-    Prometheus,
-    Step,
-    StepAnalysis,
-    Strategy,
-)
-from hotupgrade_api.resource_status import HotUpgradeStatus, MetricPhase, MetricStatus
+from hotupgrade_api.analysis import Analysis, AnalysisProvider, Metric, Prometheus
+from hotupgrade_api.analysis_status import MetricPhase, MetricStatus
+from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_api.spec import HotUpgradeSpec
+from hotupgrade_api.strategy import Pause, Step, StepAnalysis, Strategy
 from hotupgrade_operator.features.analysis import metric_status, queries
 from hotupgrade_operator.features.analysis.evaluation import Evaluation, Outcome
 from hotupgrade_operator.features.analysis.metric_status import Measurement

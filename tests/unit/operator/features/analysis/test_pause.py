@@ -4,12 +4,10 @@ from dataclasses import replace
 
 import msgspec
 
-from hotupgrade_api.resource import (
-    Analysis,
-    Step,
-    StepAnalysis,
-)
-from hotupgrade_api.resource_status import MetricPhase, Phase
+from hotupgrade_api.analysis import Analysis
+from hotupgrade_api.analysis_status import MetricPhase
+from hotupgrade_api.resource_status import Phase
+from hotupgrade_api.strategy import Step, StepAnalysis
 from hotupgrade_operator.features.analysis.evaluation import Outcome
 from hotupgrade_operator.release.model.actions import Promote, RollBack
 from tests.worlds.analysed_upgrade import (

@@ -8,7 +8,7 @@ import pytest
 
 from bench.analysis import resources
 from hotupgrade_api.analysis import AnalysisProvider, Metric, ProcessComparison
-from hotupgrade_api.launcher_messages import (
+from hotupgrade_api.launcher_status import (
     ProcessGeneration,
     ProcessState,
     UpgradeState,

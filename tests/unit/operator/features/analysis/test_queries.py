@@ -2,7 +2,7 @@
 
 from datetime import datetime
 
-from hotupgrade_api.resource import Analysis, AnalysisProvider, Metric, Prometheus
+from hotupgrade_api.analysis import Analysis, AnalysisProvider, Metric, Prometheus
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.features.analysis.queries import (
     RevisionPods,

@@ -3,16 +3,8 @@
 import msgspec
 import pytest
 
-from hotupgrade_api.resource import (
-    Analysis,
-    AnalysisProvider,
-    Metric,
-    Pause,
-    Prometheus,
-    Step,
-    StepAnalysis,
-    Strategy,
-)
+from hotupgrade_api.analysis import Analysis, AnalysisProvider, Metric, Prometheus
+from hotupgrade_api.strategy import Pause, Step, StepAnalysis, Strategy
 from hotupgrade_operator.features.analysis.validation import AnalysisHosts, analysis_problem
 from hotupgrade_operator.runtime.allowed_requests import AllowedHosts
 from tests.worlds.world import GOOD, spec

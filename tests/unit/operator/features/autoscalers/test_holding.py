@@ -7,8 +7,10 @@ from typing import Any
 import msgspec
 import pytest
 
+from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.launcher_status import ProcessGeneration, ProcessState
-from hotupgrade_api.resource import Artifact, Autoscaling, Pause, Step, Strategy, WorkloadRef
+from hotupgrade_api.spec import Autoscaling, WorkloadRef
+from hotupgrade_api.strategy import Pause, Step, Strategy
 from hotupgrade_operator.features.autoscalers.autoscaler import ANNOTATION
 from hotupgrade_operator.features.autoscalers.holding import (
     FORGOTTEN_SECONDS,

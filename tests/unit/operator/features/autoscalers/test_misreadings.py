@@ -5,7 +5,8 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from hotupgrade_api.resource import Artifact, Autoscaling, AutoscalingMode
+from hotupgrade_api.artifact import Artifact
+from hotupgrade_api.spec import Autoscaling, AutoscalingMode
 from hotupgrade_operator.admission.injection.inject import inject
 from hotupgrade_operator.features.autoscalers.misreadings import PodSize, misreadings, pod_size
 from hotupgrade_operator.features.autoscalers.resource_autoscaler import KINDS

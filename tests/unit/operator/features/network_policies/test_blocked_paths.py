@@ -7,7 +7,7 @@ import msgspec
 import pytest
 
 from hotupgrade_api.artifact_host import Host
-from hotupgrade_api.resource import NetworkPolicyMode
+from hotupgrade_api.network_policy import NetworkPolicyMode
 from hotupgrade_operator.features.network_policies import blocked_paths
 from hotupgrade_operator.features.network_policies.connections import Endpoint, PodEndpoint
 from hotupgrade_operator.features.network_policies.paths import NetworkView

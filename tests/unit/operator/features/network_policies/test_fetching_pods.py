@@ -5,10 +5,12 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from hotupgrade_api.agent_messages import PodState, Progress
-from hotupgrade_api.resource import NewPods, NewPodsRevision, Strategy
+from hotupgrade_api.agent_messages import Progress
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import revision_of
+from hotupgrade_api.spec import NewPods, NewPodsRevision
+from hotupgrade_api.strategy import Strategy
 from hotupgrade_operator.features.network_policies.own_policies import fetching_pods, starting_pods
 from hotupgrade_operator.features.plan import make_plan
 from hotupgrade_operator.release.model.observation import Observation, PodObservation

@@ -6,9 +6,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from hotupgrade_api import resource
 from hotupgrade_api.artifact_host import Host
-from hotupgrade_api.resource import EgressPort, NetworkPolicyMode
+from hotupgrade_api.network_policy import EgressPort, EgressRule, NetworkPolicy, NetworkPolicyMode
 from hotupgrade_operator.features.network_policies.connections import (
     Allowed,
     Connection,
@@ -27,7 +26,7 @@ OPERATOR = Endpoint("10.0.1.1", PodEndpoint("system", {"part": "operator"}, SYST
 PEER = Peer(
     namespace_selector=LabelSelector(SYSTEM), pod_selector=LabelSelector({"part": "operator"})
 )
-RULE = resource.EgressRule(cidr="10.9.0.0/16", ports=[EgressPort(port=8080)])
+RULE = EgressRule(cidr="10.9.0.0/16", ports=[EgressPort(port=8080)])
 ALL = frozenset({"web-1", "web-2"})
 MANAGE = NetworkPolicyMode.MANAGE
 
@@ -62,7 +61,7 @@ def ours(
     mode: NetworkPolicyMode = MANAGE,
     host: Host = ADDRESS,
 ) -> tuple[Policy, ...]:
-    asked = resource.NetworkPolicy(mode=mode, egress=[RULE])
+    asked = NetworkPolicy(mode=mode, egress=[RULE])
     return desired_policies(
         "web", asked, replace(VIEW, policies=policies, host=host), fetching, PEER
     )
@@ -127,7 +126,7 @@ def test_operator_in_the_host_network_gets_a_rule_that_needs_no_address(rules) -
     users = policy("users", policyTypes=["Ingress"], ingress=rules)
     operator = Endpoint("192.0.2.7", is_node=True)
     view = replace(VIEW, policies=(users,), operator=operator)
-    (made,) = desired_policies("web", resource.NetworkPolicy(mode=MANAGE), view, ALL, PEER)
+    (made,) = desired_policies("web", NetworkPolicy(mode=MANAGE), view, ALL, PEER)
     assert [rule.peers for rule in made.spec.ingress] == [()]
     assert view.agent_path("web-1").is_open(Decisions((users, made)))
     to_app = Connection(operator, VIEW.pods["web-1"], 8080)
@@ -161,7 +160,7 @@ def test_dns_is_allowed_only_if_the_host_is_a_name() -> None:
 )
 def test_egress_rules_of_the_spec_become_peers(rule: Any, peer: Any) -> None:
     raw = {"mode": "Manage", "egress": [{**rule, "ports": [{"port": 1}]}]}
-    asked = msgspec.convert(raw, resource.NetworkPolicy)
+    asked = msgspec.convert(raw, NetworkPolicy)
     (made,) = desired_policies("web", asked, replace(VIEW, policies=(DENY_OUT,)), ALL, PEER)
     written = msgspec.json.decode(msgspec.json.encode(made.spec))
     assert written["egress"] == [{"to": [peer], "ports": [{"port": 1}]}]

@@ -6,16 +6,12 @@ from hypothesis import Phase, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, rule, run_state_machine_as_test
 
-from hotupgrade_api.agent_messages import FailureReason, PodState
+from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.artifact import Artifact
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.request import Verb
-from hotupgrade_api.resource import (
-    Artifact,
-    Pause,
-    Step,
-    StepAnalysis,
-    Strategy,
-)
 from hotupgrade_api.revision import revision_of
+from hotupgrade_api.strategy import Pause, Step, StepAnalysis, Strategy
 from hotupgrade_api.traffic_routing import TrafficRouting
 from tests.worlds import gateway_world, mesh_world
 from tests.worlds.examples import ARTIFACTS, LAST

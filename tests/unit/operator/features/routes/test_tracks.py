@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from hotupgrade_api.analysis import Analysis
-from hotupgrade_api.resource import Pause, Step, Strategy
+from hotupgrade_api.strategy import Pause, Step, Strategy
 from tests.worlds.analysed_upgrade import ERRORS, PROVIDER
 from tests.worlds.followed_image import FOLLOWS, upgraded
 from tests.worlds.image_world import digest, image_world

@@ -6,9 +6,9 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from hotupgrade_api.resource import Step, Strategy
 from hotupgrade_api.resource_status import Phase
 from hotupgrade_api.revision import revision_of
+from hotupgrade_api.strategy import Step, Strategy
 from hotupgrade_operator.release.model import route_state
 from hotupgrade_operator.release.model.features import CANARY, STABLE
 from tests.worlds.gateway_world import gateway_world

@@ -3,7 +3,8 @@
 import msgspec
 import pytest
 
-from hotupgrade_api.resource import LABEL_REVISION, WorkloadRef
+from hotupgrade_api.resource import LABEL_REVISION
+from hotupgrade_api.spec import WorkloadRef
 from hotupgrade_kubectl.objects.pod import Pod
 from hotupgrade_operator.objects.kube.ownership import (
     Owner,

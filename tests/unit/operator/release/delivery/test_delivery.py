@@ -7,11 +7,13 @@ import msgspec
 import pytest
 import yaml
 
-from hotupgrade_api.agent_messages import FailureReason, PodState
+from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.handoff import Handoff, Overlap
 from hotupgrade_api.health import Grpc, Health
 from hotupgrade_api.injection_record import SharedState
-from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec
+from hotupgrade_api.pod_state import PodState
+from hotupgrade_api.resource import LABEL_NAME
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_api.strategy import EarlyStart, Strategy, StrategyType
 from hotupgrade_kubectl.lint import enabling
 from hotupgrade_kubectl.lint.choice import Options, chosen

@@ -5,9 +5,10 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from hotupgrade_api.agent_messages import FailureReason, PodState
+from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.image_copy import POD_SETTINGS, SET_BY_POD
 from hotupgrade_api.launcher_commands import PodSettings
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.strategy import Strategy, StrategyType
 from hotupgrade_operator.admission.injection.file_containers import variables_with_values
 from hotupgrade_operator.admission.injection.launcher_command import EXEC, with_launcher

@@ -3,10 +3,11 @@
 import msgspec
 import pytest
 
-from hotupgrade_api.agent_messages import FailureReason, PodState
-from hotupgrade_api.resource import Step, Strategy
+from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import revision_of
+from hotupgrade_api.strategy import Step, Strategy
 from hotupgrade_operator.release.model.stability import is_stable
 from hotupgrade_operator.release.model.standing import Standing
 from tests.worlds.world import GOOD, World, pod, world

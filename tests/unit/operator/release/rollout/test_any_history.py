@@ -15,11 +15,12 @@ from hypothesis.stateful import (
     rule,
 )
 
-from hotupgrade_api.agent_messages import FailureReason, PodState
+from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.artifact import Artifact
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.request import Verb
-from hotupgrade_api.resource import Artifact, Pause, Step, StepAnalysis, Strategy, StrategyType
 from hotupgrade_api.revision import revision_of
-from hotupgrade_api.strategy import EarlyStart
+from hotupgrade_api.strategy import EarlyStart, Pause, Step, StepAnalysis, Strategy, StrategyType
 from hotupgrade_operator.features.plan import make_plan
 from hotupgrade_operator.release.model.actions import StartUpgrade
 from hotupgrade_operator.release.model.revisions import is_rejected

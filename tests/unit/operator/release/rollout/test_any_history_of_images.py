@@ -6,8 +6,9 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
 from msgspec.structs import replace as changed
 
-from hotupgrade_api.agent_messages import FailureReason, PodState
+from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.artifact import Artifact, OciSource, Source
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.request import Verb
 from hotupgrade_api.restart import RestartOn
 from hotupgrade_api.revision import IMAGE_REVISION, program_of

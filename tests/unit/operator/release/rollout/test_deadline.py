@@ -5,8 +5,8 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from hotupgrade_api.resource import Step
 from hotupgrade_api.resource_status import Weights
+from hotupgrade_api.strategy import Step
 from tests.worlds.stepwise import FOREVER, WINDOW, run, set_pods, silent, stepwise
 from tests.worlds.world import GOOD, spec, world
 

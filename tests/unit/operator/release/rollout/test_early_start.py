@@ -3,8 +3,9 @@
 import msgspec
 import pytest
 
-from hotupgrade_api.agent_messages import FailureReason, PodState
+from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.handoff import Handoff, HandoffMode, Signalling, SignalProfile
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.strategy import EarlyStart, Step, Strategy
 from hotupgrade_operator.controller.act.agent_commands import upgrade_command
 from hotupgrade_operator.release.model.actions import Promote, SetWeight, StartUpgrade

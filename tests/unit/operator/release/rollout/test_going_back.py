@@ -3,8 +3,8 @@
 import msgspec
 import pytest
 
-from hotupgrade_api.resource import Step, Strategy
 from hotupgrade_api.revision import revision_of
+from hotupgrade_api.strategy import Step, Strategy
 from hotupgrade_operator.release.model.actions import StartUpgrade
 from hotupgrade_operator.release.rollout.stable_versions import stable_images
 from tests.worlds.followed_image import FOLLOWS

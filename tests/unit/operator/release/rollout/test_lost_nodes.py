@@ -5,7 +5,7 @@ import pytest
 from msgspec.structs import replace
 
 from hotupgrade_api.handoff import Handoff, Overlap
-from hotupgrade_api.resource import Pause, Step, Strategy
+from hotupgrade_api.strategy import Pause, Step, Strategy
 from hotupgrade_operator.objects.kube.pod_status import PodCondition, is_node_lost, unready_since
 from tests.worlds.examples import WORKLOAD
 from tests.worlds.followed_image import FOLLOWS, until_it_rolls

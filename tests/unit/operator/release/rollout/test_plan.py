@@ -5,15 +5,12 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from hotupgrade_api.agent_messages import FailureReason, PodState
-from hotupgrade_api.resource import (
-    Artifact,
-    HttpSource,
-    Source,
-    Strategy,
-)
+from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.artifact import Artifact, HttpSource, Source
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import HotUpgradeStatus, Phase
 from hotupgrade_api.revision import revision_of
+from hotupgrade_api.strategy import Strategy
 from hotupgrade_operator.features.plan import make_plan
 from hotupgrade_operator.release.model.revisions import entry
 from hotupgrade_operator.release.wanted.find import find_wanted

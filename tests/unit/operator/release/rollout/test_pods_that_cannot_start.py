@@ -6,8 +6,10 @@ from typing import Any
 import msgspec
 import pytest
 
-from hotupgrade_api.resource import ArtifactRequires, HotUpgradeSpec, Strategy, StrategyType
+from hotupgrade_api.artifact import ArtifactRequires
 from hotupgrade_api.revision import revision_of
+from hotupgrade_api.spec import HotUpgradeSpec
+from hotupgrade_api.strategy import Strategy, StrategyType
 from hotupgrade_operator.objects.pod import Pod
 from tests.worlds.rolling import for_an_hour, stable
 from tests.worlds.world import BAD, GOOD, World, pod, spec

@@ -6,8 +6,8 @@ import msgspec
 import pytest
 
 from hotupgrade_api.request import Verb
-from hotupgrade_api.resource import Pause, Step, Strategy
 from hotupgrade_api.revision import revision_of
+from hotupgrade_api.strategy import Pause, Step, Strategy
 from hotupgrade_operator.features.plan import make_plan
 from hotupgrade_operator.release.status.events import events
 from hotupgrade_operator.release.status.render import render

@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from hotupgrade_api.handoff import Handoff, HandoffResources
-from hotupgrade_api.resource import Strategy, StrategyType
+from hotupgrade_api.strategy import Strategy, StrategyType
 from hotupgrade_operator.objects.pod import Pod
 from hotupgrade_operator.objects.records.enlargement import (
     CannotEnlarge,

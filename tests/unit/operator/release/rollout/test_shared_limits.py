@@ -4,10 +4,11 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from hotupgrade_api.agent_messages import FailureReason, PodState
+from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.handoff import Handoff, HandoffResources, Overlap
-from hotupgrade_api.launcher_messages import LauncherStatus, Mode, ProcessGeneration, ProcessState
-from hotupgrade_api.resource import Strategy, StrategyType
+from hotupgrade_api.launcher_status import LauncherStatus, Mode, ProcessGeneration, ProcessState
+from hotupgrade_api.pod_state import PodState
+from hotupgrade_api.strategy import Strategy, StrategyType
 from hotupgrade_operator.objects.kube.pod_spec import Limits, PodSpec
 from hotupgrade_operator.release.model.memory_headroom import headroom_of
 from tests.worlds.world import GOOD, world

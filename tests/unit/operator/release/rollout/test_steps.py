@@ -5,10 +5,11 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from hotupgrade_api.agent_messages import FailureReason, PodState
-from hotupgrade_api.resource import Step, Strategy
+from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import Phase
 from hotupgrade_api.revision import revision_of
+from hotupgrade_api.strategy import Step, Strategy
 from hotupgrade_operator.features.plan import make_plan
 from hotupgrade_operator.release.model.actions import RollBack, SetWeight, StartUpgrade
 from tests.worlds.examples import SECOND

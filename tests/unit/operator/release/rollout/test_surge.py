@@ -6,8 +6,8 @@ import msgspec
 import pytest
 
 from hotupgrade_api.handoff import Handoff, Overlap
-from hotupgrade_api.launcher_messages import ProcessGeneration, ProcessState
-from hotupgrade_api.resource import Strategy
+from hotupgrade_api.launcher_status import ProcessGeneration, ProcessState
+from hotupgrade_api.strategy import Strategy
 from hotupgrade_operator.objects.workload_reader import read_spec
 from hotupgrade_operator.release.model.actions import RollBack
 from tests.worlds.world import GOOD, world

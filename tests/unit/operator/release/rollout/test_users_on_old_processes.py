@@ -7,8 +7,8 @@ import pytest
 from msgspec.structs import astuple, replace
 
 from hotupgrade_agent.upgrade.events import PromoteRequested
-from hotupgrade_api.agent_messages import PodState
-from hotupgrade_api.launcher_messages import (
+from hotupgrade_api.analysis_status import MetricPhase
+from hotupgrade_api.launcher_status import (
     LauncherStatus,
     Mode,
     ProcessGeneration,
@@ -17,8 +17,8 @@ from hotupgrade_api.launcher_messages import (
     UpgradeStatus,
 )
 from hotupgrade_api.pod_connections import PodConnections
-from hotupgrade_api.resource import Step
-from hotupgrade_api.resource_status import MetricPhase
+from hotupgrade_api.pod_state import PodState
+from hotupgrade_api.strategy import Step
 from hotupgrade_operator.features.analysis.evaluation import Outcome
 from hotupgrade_operator.release.model.actions import Promote, SetWeight
 from hotupgrade_operator.release.model.revisions import Target

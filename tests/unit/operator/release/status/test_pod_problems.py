@@ -7,11 +7,12 @@ import msgspec
 import pytest
 
 from hotupgrade_agent.upgrade.failure import Failed
-from hotupgrade_api.agent_messages import FailureReason, PodState
-from hotupgrade_api.launcher_messages import LauncherStatus, Mode
-from hotupgrade_api.resource import Strategy
+from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.launcher_status import LauncherStatus, Mode
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import Phase
 from hotupgrade_api.revision import revision_of
+from hotupgrade_api.strategy import Strategy
 from hotupgrade_operator.features.plan import make_plan
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.objects.workload import Workload

@@ -6,23 +6,20 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from hotupgrade_api.agent_messages import AgentStatus, FailureReason, PodState
+from hotupgrade_api.agent_messages import AgentStatus, FailureReason
 from hotupgrade_api.handoff import Handoff, HandoffResources
-from hotupgrade_api.health import HttpGet
-from hotupgrade_api.launcher_messages import (
+from hotupgrade_api.health import Health, HttpGet
+from hotupgrade_api.launcher_status import (
     LauncherStatus,
     Mode,
     ProcessGeneration,
     ProcessState,
     SocketStatus,
 )
-from hotupgrade_api.resource import (
-    Health,
-    Strategy,
-    StrategyType,
-)
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import PreflightFinding
 from hotupgrade_api.revision import revision_of
+from hotupgrade_api.strategy import Strategy, StrategyType
 from hotupgrade_api.traffic_routing import (
     DestinationRuleRef,
     Istio,

@@ -6,8 +6,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from hotupgrade_api.resource import Pause, Step, Strategy
 from hotupgrade_api.revision import revision_of
+from hotupgrade_api.strategy import Pause, Step, Strategy
 from hotupgrade_operator.objects.workload import Workload
 from tests.worlds.world import BAD, GOOD, World, pod, spec, world
 

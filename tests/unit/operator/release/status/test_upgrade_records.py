@@ -5,7 +5,7 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from hotupgrade_api.resource import Strategy, StrategyType
+from hotupgrade_api.strategy import Strategy, StrategyType
 from hotupgrade_api.upgrade_record import Author, MeasuredValue
 from hotupgrade_operator.features.analysis.evaluation import Outcome
 from hotupgrade_operator.objects.kube.managed_fields import Authors

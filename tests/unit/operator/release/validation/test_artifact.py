@@ -3,7 +3,7 @@
 import msgspec
 import pytest
 
-from hotupgrade_api.resource import Artifact
+from hotupgrade_api.artifact import Artifact
 from hotupgrade_operator.release.validation.artifact import MAX_BYTES, artifact_problem
 
 HTTP = {"http": {"url": "https://a.example.com/web"}}

@@ -2,8 +2,9 @@
 
 import pytest
 
+from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.handoff import Handoff, HandoffMode, Signalling, SignalProfile
-from hotupgrade_api.resource import Artifact, HotUpgradeSpec
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.objects.kube.env_expansion import ValueFrom, Variable
 from hotupgrade_operator.objects.kube.pod_template import Container
 from hotupgrade_operator.objects.workload import Workload

@@ -6,7 +6,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from hotupgrade_api.agent_messages import BootConfig
+from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.handoff import (
     Activation,
     Handoff,
@@ -16,8 +16,9 @@ from hotupgrade_api.handoff import (
     SignalProfile,
 )
 from hotupgrade_api.injection_record import InjectionRecord
-from hotupgrade_api.resource import ANNOTATION_INJECTED, HotUpgradeSpec, WorkloadRef
+from hotupgrade_api.resource import ANNOTATION_INJECTED
 from hotupgrade_api.revision import revision_of
+from hotupgrade_api.spec import HotUpgradeSpec, WorkloadRef
 from hotupgrade_operator.admission.injection.eligibility import NotInjected
 from hotupgrade_operator.admission.injection.inject import inject, not_injected
 from hotupgrade_operator.admission.injection.inputs import Injection

@@ -5,7 +5,7 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from hotupgrade_api.resource import Analysis
+from hotupgrade_api.analysis import Analysis
 from hotupgrade_operator.admission.injection.boot_config import boot_config
 from hotupgrade_operator.objects.records.hold import HoldState
 from tests.worlds.examples import WORKLOAD

@@ -5,8 +5,10 @@ from collections.abc import Callable
 import msgspec
 import pytest
 
-from hotupgrade_api.agent_messages import FailureReason, PodState
-from hotupgrade_api.resource import Artifact, OciSource, Source, Strategy, StrategyType
+from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.artifact import Artifact, OciSource, Source
+from hotupgrade_api.pod_state import PodState
+from hotupgrade_api.strategy import Strategy, StrategyType
 from tests.worlds.image_world import ImageWorld, image_world
 from tests.worlds.world import spec
 

@@ -8,11 +8,10 @@ import msgspec
 import pytest
 from msgspec.structs import replace as changed
 
-from hotupgrade_api.agent_messages import BootConfig
+from hotupgrade_api.artifact import Artifact, OciSource, Source
+from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.handoff import Handoff, Overlap
-from hotupgrade_api.image_status import ImageConfig
-from hotupgrade_api.resource import Artifact, OciSource, Source
-from hotupgrade_api.resource_status import ResolvedImage
+from hotupgrade_api.image_status import ImageConfig, ResolvedImage
 from hotupgrade_api.strategy import Strategy, StrategyType
 from hotupgrade_operator.admission.injection.app_command import CommandUnknown
 from hotupgrade_operator.admission.injection.inject import inject, without_injection

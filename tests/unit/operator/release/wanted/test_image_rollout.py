@@ -5,10 +5,11 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from hotupgrade_api.agent_messages import FailureReason, PodState
-from hotupgrade_api.launcher_messages import Base
-from hotupgrade_api.resource import Pause, Step, Strategy, StrategyType
+from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.launcher_status import Base
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.revision import revision_of
+from hotupgrade_api.strategy import Pause, Step, Strategy, StrategyType
 from hotupgrade_operator.objects.kube.pod_template import Container
 from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.release.model.revisions import entry

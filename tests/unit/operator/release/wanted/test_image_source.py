@@ -5,9 +5,10 @@ from dataclasses import replace
 import msgspec
 import pytest
 
+from hotupgrade_api.artifact import OciSource
 from hotupgrade_api.image_copy import copy_name
-from hotupgrade_api.resource import OciSource
-from hotupgrade_api.resource_status import Phase, ResolvedImage
+from hotupgrade_api.image_status import ResolvedImage
+from hotupgrade_api.resource_status import Phase
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.objects.records.image_container import (
     NO_PERMISSION,

@@ -4,7 +4,7 @@ import pytest
 
 from hotupgrade_api.agent_messages import AgentStatus
 from hotupgrade_api.handoff import Handoff, HandoffMode
-from hotupgrade_api.launcher_messages import LauncherStatus, Mode
+from hotupgrade_api.launcher_status import LauncherStatus, Mode
 from tests.worlds.examples import assessed, spec
 
 

@@ -4,17 +4,12 @@ from dataclasses import replace
 
 import msgspec
 
-from hotupgrade_api.agent_messages import FailureReason, PodState
-from hotupgrade_api.resource import (
-    Artifact,
-    HotUpgradeSpec,
-    Pause,
-    Step,
-    StepAnalysis,
-    Strategy,
-    StrategyType,
-)
+from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.artifact import Artifact
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.revision import revision_of
+from hotupgrade_api.spec import HotUpgradeSpec
+from hotupgrade_api.strategy import Pause, Step, StepAnalysis, Strategy, StrategyType
 from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.release.model.actions import StartUpgrade
 from hotupgrade_operator.release.rollout.decision import Goal

@@ -5,11 +5,12 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from hotupgrade_api.agent_messages import FailureReason, PodState
+from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.injection_record import InjectionRecord
-from hotupgrade_api.resource import Pause, Step, Strategy
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.restart import RestartOn, Values
 from hotupgrade_api.revision import program_of, restart_of, revision_of
+from hotupgrade_api.strategy import Pause, Step, Strategy
 from hotupgrade_operator.admission.injection.boot_config import boot_config
 from hotupgrade_operator.objects.kube.pod_template import Container, InitContainer
 from hotupgrade_operator.objects.kube.timestamps import format_time

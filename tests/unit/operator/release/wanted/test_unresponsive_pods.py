@@ -5,13 +5,10 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from hotupgrade_api.resource import (
-    ArtifactRequires,
-    HotUpgradeSpec,
-    Strategy,
-    StrategyType,
-)
+from hotupgrade_api.artifact import ArtifactRequires
 from hotupgrade_api.revision import revision_of
+from hotupgrade_api.spec import HotUpgradeSpec
+from hotupgrade_api.strategy import Strategy, StrategyType
 from hotupgrade_operator.objects.pod import Pod
 from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.release.wanted.pods import TIMEOUT_SECONDS

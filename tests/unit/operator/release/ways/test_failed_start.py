@@ -5,8 +5,9 @@ import dataclasses
 import pytest
 from msgspec.structs import replace
 
-from hotupgrade_api.agent_messages import FailureReason, PodState
+from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.handoff import GoBack
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import DeliveryStatus
 from hotupgrade_api.strategy import Strategy, StrategyType
 from hotupgrade_operator.objects.kube.timestamps import format_time

@@ -5,8 +5,10 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from hotupgrade_api.agent_messages import FailureReason, PodState
-from hotupgrade_api.resource import ArtifactRequires, Pause, Step, Strategy, StrategyType
+from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.artifact import ArtifactRequires
+from hotupgrade_api.pod_state import PodState
+from hotupgrade_api.strategy import Pause, Step, Strategy, StrategyType
 from hotupgrade_operator.controller.idle import FULL_SECONDS, full_reconcile_seconds
 from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.release.model.actions import StartRollingUpdate, StartUpgrade

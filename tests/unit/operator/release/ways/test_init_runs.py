@@ -10,8 +10,7 @@ from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.init_run import InitVolume, container_name
 from hotupgrade_api.injection_record import InjectionRecord
-from hotupgrade_api.resource import Strategy
-from hotupgrade_api.strategy import EarlyStart
+from hotupgrade_api.strategy import EarlyStart, Strategy
 from hotupgrade_operator.admission.holds import held_controllers
 from hotupgrade_operator.admission.holds.changed_workload import hold
 from hotupgrade_operator.admission.injection.inject import inject

@@ -8,9 +8,9 @@ from msgspec.structs import replace
 
 from hotupgrade_api.handoff import Handoff, Overlap
 from hotupgrade_api.injection_record import InjectionRecord
-from hotupgrade_api.resource import Pause, Step, Strategy, StrategyType
 from hotupgrade_api.restart import RestartOn
 from hotupgrade_api.spec import MissedInjection
+from hotupgrade_api.strategy import Pause, Step, Strategy, StrategyType
 from hotupgrade_operator.objects.kube.ownership import TEMPLATE_HASH
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.release.model.observation import PodObservation

@@ -5,8 +5,9 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from hotupgrade_api.resource import ANNOTATION_ROLLED, Strategy, StrategyType
+from hotupgrade_api.resource import ANNOTATION_ROLLED
 from hotupgrade_api.revision import revision_of
+from hotupgrade_api.strategy import Strategy, StrategyType
 from hotupgrade_operator.objects.workload_reader import read_workload
 from tests.worlds.world import GOOD, World, spec, world
 

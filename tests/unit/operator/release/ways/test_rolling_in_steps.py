@@ -6,7 +6,7 @@ import pytest
 from msgspec import structs
 
 from hotupgrade_api.handoff import Handoff
-from hotupgrade_api.resource import Pause, Step, Strategy
+from hotupgrade_api.strategy import Pause, Step, Strategy
 from tests.worlds.followed_image import FOLLOWS
 from tests.worlds.image_world import digest
 from tests.worlds.mesh_world import ROUTING, MeshWorld

@@ -6,9 +6,9 @@ import msgspec
 import pytest
 
 from hotupgrade_api.handoff import Handoff
-from hotupgrade_api.resource import Strategy, StrategyType
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import revision_of
+from hotupgrade_api.strategy import Strategy, StrategyType
 from tests.worlds.rolling import NEW, not_capable, not_injected, rolled
 from tests.worlds.world import BAD, GOOD, spec, world
 

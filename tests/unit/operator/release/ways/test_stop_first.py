@@ -6,9 +6,10 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from hotupgrade_api.agent_messages import FailureReason, PodState
+from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.handoff import GoBack, Handoff
 from hotupgrade_api.notifications import UpgradeEvent
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.revision import revision_of
 from hotupgrade_api.stop_first import Permit
 from hotupgrade_api.strategy import Pause, Step, Strategy

@@ -5,9 +5,9 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from hotupgrade_api.agent_messages import PodState
-from hotupgrade_api.launcher_messages import ProcessGeneration, ProcessState
-from hotupgrade_api.resource import Source
+from hotupgrade_api.artifact import Source
+from hotupgrade_api.launcher_status import ProcessGeneration, ProcessState
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.strategy import EarlyStart, Strategy
 from hotupgrade_api.twin import ContainerVersion, Role
 from hotupgrade_operator.objects.kube.pod_spec import Limits

@@ -6,8 +6,8 @@ import pytest
 from msgspec.structs import replace
 
 from hotupgrade_api.injection_record import InjectionRecord
-from hotupgrade_api.resource import Strategy, StrategyType
 from hotupgrade_api.spec import MissedInjection
+from hotupgrade_api.strategy import Strategy, StrategyType
 from hotupgrade_api.upgrade_record import UpgradeRecord
 from hotupgrade_operator.objects.admitted_pod import Admission
 from hotupgrade_operator.objects.kube.timestamps import format_time
