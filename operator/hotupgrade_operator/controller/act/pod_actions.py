@@ -33,7 +33,7 @@ from hotupgrade_operator.objects.records.inspection import ANNOTATION_CHECK
 from hotupgrade_operator.release.model import actions
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.wanted import Wanted
-from hotupgrade_operator.release.ways.started_version import version_to_restore
+from hotupgrade_operator.release.ways.named_version import version_to_restore
 from hotupgrade_operator.runtime import metrics
 
 log = logging.getLogger("hotupgrade.operator")

@@ -381,3 +381,9 @@ class PlanSoFar:
     target: Target  # the stable one during a rollback
     standings: Standings
     actions: tuple[Action, ...]
+
+    @property
+    def rolls(self) -> bool:
+        """Whether these actions leave the pods to the workload's controller."""
+        ends_hold = ReleaseWorkload(upgraded=False) in self.actions
+        return ends_hold or any(isinstance(each, StartRollingUpdate) for each in self.actions)

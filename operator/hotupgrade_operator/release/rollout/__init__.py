@@ -9,6 +9,6 @@ Start with plan.py. Its phases, in order:
     5 decision        the current step (steps, step_share, waves, users), and any new pods
     6 action_list     the commands to agents (pod_commands, start_upgrade, resizes) and labels
                       (tracks), what the package `ways` adds, and the end of the hold (end_of_hold)
-    7 data_annotation what a backup must say about named versions
+    7 data_annotation what the workload must store first: the answer of ways/data_versions.py
     8 action_stages   the order in which the actions run, and the short-lived pods
 """

@@ -4,10 +4,8 @@ The actions on one pod run in the order of this list, and so do those on the wor
 """
 
 from collections.abc import Mapping, Set
-from dataclasses import replace
 from datetime import datetime
 
-from hotupgrade_api.stop_first import StartedVersion
 from hotupgrade_operator.release.model import route_state
 from hotupgrade_operator.release.model.actions import (
     Action,
@@ -16,7 +14,6 @@ from hotupgrade_operator.release.model.actions import (
     PodAction,
     PublishRevision,
     PushTrust,
-    ReleaseWorkload,
     SetPermit,
     StartRollingUpdate,
 )
@@ -41,8 +38,8 @@ from hotupgrade_operator.release.wanted import injection
 from hotupgrade_operator.release.ways import (
     failed_start,
     init_runs,
+    named_version,
     rolling_in_steps,
-    started_version,
     stop_first,
 )
 from hotupgrade_operator.release.ways.hot import HOT_WAYS
@@ -106,13 +103,6 @@ def list_actions(
     return tuple(actions)
 
 
-def next_started_version(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> StartedVersion:
-    """Returns the version that may have changed data. The status and the hold both store it."""
-    if goal in (Goal.HALT, Goal.KEEP):
-        return so_far.memory.started
-    return StartedVersion() if goal is Goal.ROLL_BACK else started_version.started(wanted, so_far)
-
-
 def _may_end_upgrade(decision: Decision, pod: AssessedPod) -> bool:
     """In a halt, a version that still starts may yet become healthy. A StatefulSet's rollout would
     wait forever for a pod that has withdrawn for its stop, if the hold has ended meanwhile."""
@@ -123,19 +113,12 @@ def _may_end_upgrade(decision: Decision, pod: AssessedPod) -> bool:
 
 def _for_stop_first(wanted: Wanted, goal: Goal, so_far: PlanSoFar, now: datetime) -> list[Action]:
     """Failed pods are deleted before the hold ends, and after the version is stored."""
-    memory, actions = so_far.memory, [*so_far.actions]
-    rolls = any(
-        isinstance(a, StartRollingUpdate) or a == ReleaseWorkload(upgraded=False) for a in actions
-    )
-    goes_back = goal is Goal.ROLL_BACK
+    memory, actions = so_far.memory, so_far.actions
+    rolls, goes_back = so_far.rolls, goal is Goal.ROLL_BACK
     failed = failed_start.replacements(wanted, memory, now, goes_back=goes_back, rolls=rolls)
     # No pod stops for a hot upgrade if the workload replaces it anyway.
     kept = (each for each in actions if not (rolls and isinstance(each, SetPermit)))
-    actions = [*failed, *(init_runs.with_app_image(wanted, each) for each in kept)]
-    if rolls:
-        return actions
-    started = next_started_version(wanted, goal, replace(so_far, actions=(*actions,)))
-    return started_version.stored_first(wanted, actions, started, goes_back=goes_back)
+    return [*failed, *(init_runs.with_app_image(wanted, each) for each in kept)]
 
 
 def _upgrade(
@@ -212,7 +195,7 @@ def _publish_revisions(
         last = agent.revision if agent.revision and not pod.is_down else agent.committed_revision
         image = None if pod.is_stopping_first else wanted.image_to_publish(pod, last)
         has = (pod.revision_label, pod.version_annotation)
-        named = started_version.version_to_publish(wanted, pod, last)
+        named = named_version.version_to_publish(wanted, pod, last)
         if (image, named) != (None, None) or (labels[pod.name], agent.version) != has:
             actions.append(PublishRevision(pod, labels[pod.name], agent.version, image, named))
     return actions

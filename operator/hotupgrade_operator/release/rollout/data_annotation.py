@@ -18,10 +18,9 @@ from hotupgrade_operator.release.model.actions import (
     StoreVersion,
 )
 from hotupgrade_operator.release.model.wanted import Wanted
-from hotupgrade_operator.release.rollout.action_list import next_started_version
 from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, Goal
 from hotupgrade_operator.release.validation.workload import APPS
-from hotupgrade_operator.release.ways.started_version import data_revision, version_to_restore
+from hotupgrade_operator.release.ways.named_version import data_revision, version_to_restore
 
 
 def stored_first(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> tuple[Action, ...]:
@@ -55,4 +54,4 @@ def _started(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> StartedVersion:
     revision = so_far.target.revision if rolls else so_far.memory.fallback_revision
     if revision and goal not in AFTER_REJECTION:
         return StartedVersion(revision=revision)
-    return next_started_version(wanted, goal, so_far)
+    return so_far.memory.started

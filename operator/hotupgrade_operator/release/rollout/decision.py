@@ -17,9 +17,9 @@ from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout import steps
 from hotupgrade_operator.release.rollout.rejection import Rejection, find_rejection
 from hotupgrade_operator.release.ways import rolling, rolling_in_steps
+from hotupgrade_operator.release.ways.data_versions import DataVersions
 from hotupgrade_operator.release.ways.missed_injection import find_replacement
 from hotupgrade_operator.release.ways.rolling import Fallback, Replacement
-from hotupgrade_operator.release.ways.started_version import created_with, keeps_failed_version
 
 
 class Goal(Enum):
@@ -54,7 +54,7 @@ def decide(wanted: Wanted, memory: Memory, standings: Standings, now: datetime) 
     if rejection is not None or wanted.is_rejected(memory):
         target = stable(memory)
         waits = _waits_for_rollout(wanted, memory, target)
-        goal = Goal.HALT if keeps_failed_version(wanted, memory) else Goal.ROLL_BACK
+        goal = Goal.HALT if DataVersions(wanted, memory).keeps_failed_version else Goal.ROLL_BACK
         return Decision(goal, target, rejection, waits)
     if not wanted.is_accepted:
         return Decision(Goal.KEEP, wanted.target, waits_for_rollout=waits)
@@ -87,7 +87,7 @@ def advance_upgrade(
     if goal is not Goal.KEEP and not decision.waits_for_rollout:
         memory = steps.begin(wanted, memory, target, now)
     if goal is Goal.HALT:
-        fresh = created_with(wanted, memory.started)
+        fresh = DataVersions(wanted, memory).created_with_started
         return UpgradeState(memory, find_rollback_standings(wanted, memory, fresh), None)
     back = rolling_in_steps.strays(wanted, target)
     # In a new attempt, pods that failed in the last one can start again.

@@ -4,7 +4,7 @@ A plan depends only on what is observed and on the time. An operator that restar
 a plan makes the rest of it again.
 """
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cached_property
 
@@ -29,6 +29,7 @@ from hotupgrade_operator.release.rollout.decision import (
 from hotupgrade_operator.release.rollout.rejection import Rejection, is_overdue
 from hotupgrade_operator.release.rollout.status_recovery import current_memory
 from hotupgrade_operator.release.rollout.tracks import desired_traffic
+from hotupgrade_operator.release.ways.data_versions import DataVersions
 from hotupgrade_operator.release.ways.rolling import Fallback, Replacement
 
 
@@ -99,14 +100,15 @@ def make(wanted: Wanted, begun: Begun, now: datetime) -> Plan:
     # 6. The actions, and what the step asks of the route.
     traffic = desired_traffic(wanted, decision, state)
     actions = list_actions(wanted, decision, state, traffic, now)
-    # 7. What a backup must say about named versions.
+    # 7. Which version may have touched the data then, and where that must be stored first.
     so_far = PlanSoFar(state.memory, decision.target, state.standings, actions)
+    so_far = _with_data_versions(wanted, decision.goal, so_far)
     actions = data_annotation.stored_first(wanted, decision.goal, so_far)
     # 8. The order of the actions, and the short-lived pods.
     return Plan(
         goal=decision.goal,
         target=decision.target,
-        memory=state.memory,
+        memory=so_far.memory,
         standings=state.standings,
         stages=in_stages(wanted, actions),
         rejection=decision.rejection,
@@ -117,6 +119,14 @@ def make(wanted: Wanted, begun: Begun, now: datetime) -> Plan:
         traffic=traffic,
         route=route_state.canary_weight(wanted.seen),
     )
+
+
+def _with_data_versions(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> PlanSoFar:
+    data, goes_back = DataVersions(wanted, so_far.memory), goal is Goal.ROLL_BACK
+    if goal not in (Goal.HALT, Goal.KEEP):
+        data = data.without_record() if goes_back else data.after(so_far)
+    records = data.hold_records(so_far, goes_back=goes_back)
+    return replace(so_far, memory=data.memory, actions=(*records, *so_far.actions))
 
 
 def _is_overdue(wanted: Wanted, decision: Decision, state: UpgradeState, now: datetime) -> bool:

@@ -22,7 +22,7 @@ from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout import steps, waves
 from hotupgrade_operator.release.rollout.stable_versions import named, stable_revisions
 from hotupgrade_operator.release.wanted.restart import why_no_restart
-from hotupgrade_operator.release.ways.started_version import allow_going_back
+from hotupgrade_operator.release.ways.data_versions import DataVersions
 
 MOST_CHARACTERS = 200
 MIGRATED = ", but not data that this one may have migrated"
@@ -168,7 +168,7 @@ def _read(text: str, wanted: Wanted) -> Request:
 
 def _change(request: Request, wanted: Wanted, memory: Memory, now: datetime) -> Memory:
     if request.verb in (Verb.ABORT, Verb.UNDO, Verb.UNDO_TO) and memory.started.revision:
-        memory = allow_going_back(wanted, memory)
+        memory = DataVersions(wanted, memory).allowed_to_go_back().memory
         is_halted = wanted.is_rejected(memory) and not memory.started.revision
         if is_halted and request.verb is not Verb.UNDO_TO:
             return memory

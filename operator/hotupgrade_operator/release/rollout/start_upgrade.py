@@ -18,7 +18,7 @@ from hotupgrade_operator.release.model.revisions import STABLE, Target, entry
 from hotupgrade_operator.release.model.standing import Standing, must_stop_first, uses_own_program
 from hotupgrade_operator.release.model.standings import attempt, stable_target
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
-from hotupgrade_operator.release.ways import keeper, started_version, stop_first
+from hotupgrade_operator.release.ways import data_versions, keeper, stop_first
 
 FIRST_PAUSE_SECONDS, MOST_PAUSE_SECONDS = 10.0, 300.0
 STARTABLE = (Standing.WAITING, Standing.FAILED)
@@ -47,7 +47,7 @@ def may_start(
     failed to get the stable revision. Any other failure rejects the revision."""
     if standing not in STARTABLE or awaits_stop_signal(wanted.image_facts, pod):
         return False
-    if started_version.is_outdated(wanted, pod, target):
+    if data_versions.is_outdated(wanted, pod, target):
         return False
     tries = attempt(wanted.seen, memory, target).tries_of(pod)
     if standing is Standing.WAITING:

@@ -8,11 +8,8 @@ from datetime import datetime
 
 from msgspec.structs import replace
 
-from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.command_order import attempt_of
 from hotupgrade_api.resource_status import Rollout
-from hotupgrade_api.revision import program_of
-from hotupgrade_api.stop_first import StartedVersion
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.release.model import history
 from hotupgrade_operator.release.model.agent_activity import is_failed
@@ -22,54 +19,23 @@ from hotupgrade_operator.release.model.revisions import entry, last_accepted
 from hotupgrade_operator.release.model.stability import is_stable
 from hotupgrade_operator.release.model.standing import Standing, lacked_resources
 from hotupgrade_operator.release.model.standings import find_standings
-from hotupgrade_operator.release.model.wanted import Release, Wanted
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.ways.data_versions import DataVersions, misses_pods
 from hotupgrade_operator.release.ways.failed_start import resumed
 from hotupgrade_operator.release.ways.rolling_in_steps import unproven
-from hotupgrade_operator.release.ways.started_version import misses_pods, with_unnoted_start
 
 
 def current_memory(wanted: Wanted, now: datetime) -> Memory:
-    memory = _with_pods_of_earlier_images(wanted, wanted.memory)
+    memory = DataVersions.of(wanted, wanted.memory).memory
     if not wanted.is_accepted:
         return memory
     memory = _forget_other_image(wanted, memory)
-    memory = with_unnoted_start(wanted, memory)
     memory = resumed(wanted, memory, now)
     memory = _recover_attempt(wanted, memory)
     memory = _complete_previous_upgrade(wanted, memory, now)
     if wanted.seen.generation != memory.accepted_generation:
         memory = _retry_after_edit(wanted, memory)
     return memory
-
-
-def _with_pods_of_earlier_images(wanted: Wanted, memory: Memory) -> Memory:
-    """A pod gets the held image if the webhook does not answer. The next image may be set before
-    the pod is in status.started. Its successor would then open its data with the good image, and
-    nothing would replace it if it crashes. This cannot wait until the next image is pulled."""
-    hold, started, target = wanted.seen.workload.hold.record, memory.started, wanted.target
-    if not (hold and wanted.release is Release.NEW_IMAGE and wanted.delivery.keeps_data):
-        return memory
-    images = {
-        pod.name: pod.origin
-        for pod in wanted.pods
-        if pod.origin in wanted.overtaken_images and not started.includes(pod.name)
-        if program_of(pod.committed_revision) in ("", IMAGE_REVISION)
-    }
-    if not images:
-        return memory
-    if not started.revision:
-        is_held = wanted.is_image_of_hold(target)
-        if is_held and wanted.is_rejected(memory):
-            return memory  # a user has allowed the pods to go back
-        known = (each for each in reversed(memory.history) if each.image in images.values())
-        # An image that was never pulled has no revision. New pods get the template's either way.
-        if (version := next(known, None) or (target if is_held else None)) is None:
-            return memory
-        started = StartedVersion(
-            revision=version.revision, image=version.image, replaces=hold.good_image
-        )
-    names = sorted({*started.pods, *images}) if wanted.delivery.rules.is_ordered else []
-    return replace(memory, started=replace(started, pods=names))
 
 
 def _recover_attempt(wanted: Wanted, memory: Memory) -> Memory:

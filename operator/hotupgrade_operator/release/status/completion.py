@@ -25,10 +25,10 @@ from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.status.pod_problems import first_of, other_image, problem_of
 from hotupgrade_operator.release.status.upgrade_records import running
 from hotupgrade_operator.release.ways import wrong_image
+from hotupgrade_operator.release.ways.data_versions import misses_pods
 from hotupgrade_operator.release.ways.missed_injection import why_wrong_image_stays
 from hotupgrade_operator.release.ways.next_replacement import UNAVAILABLE
 from hotupgrade_operator.release.ways.rolling import STUCK
-from hotupgrade_operator.release.ways.started_version import misses_pods
 
 
 def is_complete(wanted: Wanted, after: HotUpgradeStatus, plan: Plan, now: datetime) -> bool:

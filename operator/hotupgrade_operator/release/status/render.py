@@ -35,7 +35,6 @@ from hotupgrade_operator.release.model.revisions import Target, last_accepted
 from hotupgrade_operator.release.model.stability import is_stable
 from hotupgrade_operator.release.model.standing import Standing
 from hotupgrade_operator.release.model.wanted import Wanted
-from hotupgrade_operator.release.rollout.action_list import next_started_version
 from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, MOVES_PODS, Goal
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.rollout.pod_counts import flipped, pods_in_flight, reports_failure
@@ -51,7 +50,8 @@ from hotupgrade_operator.release.status.upgrade_facts import has_arrived, image_
 from hotupgrade_operator.release.status.upgrade_records import running
 from hotupgrade_operator.release.status.upgrades import with_upgrades
 from hotupgrade_operator.release.wanted.spec_in_force import encode_spec
-from hotupgrade_operator.release.ways import missed_injection, rolling, started_version, stop_first
+from hotupgrade_operator.release.ways import missed_injection, named_version, rolling, stop_first
+from hotupgrade_operator.release.ways.data_versions import misses_pods
 from hotupgrade_operator.release.ways.failed_start import halted_template
 from hotupgrade_operator.release.ways.keeper import has_check_pods
 from hotupgrade_operator.release.ways.rolling import Replacement
@@ -65,7 +65,6 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
     follows = follows_workload(wanted.seen.spec.artifact)
     workload, is_halted = wanted.seen.workload, plan.goal is Goal.HALT
     is_update = plan.memory.update_revision == plan.target.revision
-    so_far = actions.PlanSoFar(plan.memory, plan.target, plan.standings, plan.actions)
     is_rolled = plan.replacement in rolling.STARTED
     after = replace(
         plan.memory.written_to(before),
@@ -87,7 +86,6 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
         failed_pods=_with_since(before, failed_pods(plan)[:MAX_FAILED_PODS], time),
         connections=connections(wanted, plan.target.revision),
         gap=stop_first.gap(wanted.pods),
-        started=next_started_version(wanted, plan.goal, so_far),
         preflight=preflight(wanted, plan),
         weights=weights(plan),
         fallback_revision=_fallback_revision(wanted, plan),
@@ -116,7 +114,7 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
         progressed_at=_progressed_at(before, after, time, moving),
         awaits_last_pod=completion.awaits_last_pod(wanted, after, complete),
     )
-    replaces = plan.fallback or started_version.misses_pods(wanted, after)
+    replaces = plan.fallback or misses_pods(wanted, after)
     if plan.goal not in AFTER_REJECTION and not replaces and is_stable(after, plan.standings):
         target = _with_base_digest(plan)
         after = history.became_stable(after, target, time, wanted.spec.revision_history_limit)
@@ -135,7 +133,7 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
         known_template=completion.known_template(
             wanted, has_arrived=has_arrived(wanted, plan, after, complete)
         ),
-        data_revision=started_version.data_revision(wanted, after),
+        data_revision=named_version.data_revision(wanted, after),
         stable_name=_stable_name(after),
         wanted_name=_wanted_name(wanted, after),
     )

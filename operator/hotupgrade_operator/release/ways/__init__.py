@@ -5,7 +5,8 @@ twin.py          a second process in a second container
 keeper.py        the same container only keeps the sockets of an app that stops first
 whole_image.py   what these two share
 stop_first.py    no second process: the order of the pods
-started_version.py  the version that may have changed data, which no older one may follow
+data_versions.py  which version has touched the data, so that no older one follows it
+named_version.py  the named version that a new or restored pod must start
 failed_start.py  a version fails after the stop: a fresh pod, the halt, and its end
 init_runs.py     runs init containers again, before a hot way starts the process
 rolling.py       new pods

@@ -37,9 +37,9 @@ from hotupgrade_operator.release.model.condition import DECIDED
 from hotupgrade_operator.release.model.history import without_rejection
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import PodObservation
-from hotupgrade_operator.release.model.origin import is_other_release
 from hotupgrade_operator.release.model.revisions import entry
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
+from hotupgrade_operator.release.ways.data_versions import DataVersions, Touch
 from hotupgrade_operator.release.ways.stop_first import is_briefly_unready
 from hotupgrade_operator.release.ways.wrong_image import restored_in_hold
 
@@ -228,27 +228,8 @@ def _can_replace(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
     """Returns whether its successor would have the present template, which this pod lacks."""
     hold, is_undone = wanted.seen.workload.hold, wanted.release is Release.UNDO
     may_delete = hold.record is not None and not hold.is_edited and may_roll(wanted.spec)
-    has_other_version = is_undone or _has_started(wanted, memory, pod)
-    return may_delete and has_other_version and not _is_fresh(wanted, pod)
-
-
-def _has_started(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
-    """Returns whether it has had an unproven version. Only a StatefulSet's pods are recorded."""
-    started = memory.started
-    # A hold may begin while the last pod of a rolling update fails. New pods then get its image.
-    never_stable = memory.unproven_images - {memory.last_stable_image}
-    if pod.origin == started.replaces and pod.origin in never_stable and not pod.started:
-        return True
-    if started.pods or not started.revision:
-        return pod.name in started.pods
-    tried = (memory.unproven_images | wanted.overtaken_images) - {started.replaces}
-    if pod.is_down or pod.committed_revision == started.revision or pod.origin in tried:
-        return True
-    if _program_of_container(pod) not in (IMAGE_REVISION, program_of(memory.stable_revision)):
-        return True
-    # After a restore, only the pod knows the image of an earlier release that has failed.
-    runs_own = program_of(pod.committed_revision) in ("", IMAGE_REVISION) and not pod.running_image
-    return runs_own and is_other_release(started.replaces, pod.origin)
+    is_touched = DataVersions(wanted, memory).touched_by(pod) is not Touch.STABLE
+    return may_delete and (is_undone or is_touched) and not _is_fresh(wanted, pod)
 
 
 def _is_fresh(wanted: Wanted, pod: AssessedPod) -> bool:
@@ -257,15 +238,8 @@ def _is_fresh(wanted: Wanted, pod: AssessedPod) -> bool:
     if hold.is_edited or not wanted.image_of_hold or pod.origin != wanted.image_of_hold:
         return False
     has_settings = not hold.new_settings or pod.restart >= wanted.memory.restart.number
-    programs = {program_of(pod.committed_revision), _program_of_container(pod)}
+    programs = {program_of(pod.committed_revision), pod.program_of_container}
     return has_settings and programs <= {"", IMAGE_REVISION}
-
-
-def _program_of_container(pod: AssessedPod) -> str:
-    """Returns the revision of the image that the app's container has. After a restart of the node,
-    an init container with that image may keep the pod from starting. Its agent is not asked then,
-    and its label may be behind."""
-    return pod.twin.app.version.revision if pod.twin and not pod.started else IMAGE_REVISION
 
 
 def _keeps_failing(wanted: Wanted, pod: AssessedPod) -> bool:

@@ -2,7 +2,7 @@
 hotupgrade_api/stop_first.py has the states in a pod.
 
 The files come as for side by side, or with the twin. This module adds what the workload's
-controller would do: it chooses the pods that may stop. started_version.py keeps a version that may
+controller would do: it chooses the pods that may stop. data_versions.py keeps a version that may
 have changed data from being replaced by an older one.
 
 An app stops first if a check of ALONE in delivery/table.py finds a reason. `permits` then goes
