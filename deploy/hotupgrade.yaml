@@ -1227,7 +1227,7 @@ spec:
                             type: string
                             maxLength: 253
                             minLength: 1
-                            description: A DestinationRule for the same host. The operator adds the subsets stable and canary.
+                            description: A DestinationRule for the same host. Both subsets of the route must select the workload's pods, and no others. The operator adds missing ones that are named stable or canary.
                         required:
                         - name
                         description: The DestinationRule with the subsets that the weights refer to.
@@ -2691,7 +2691,7 @@ rules:
 - apiGroups: [""]
   resources: [services]
   verbs:
-  - list  # whether the Services of a pod that stops first also publish unready pods, and whether one selects on a version label
+  - list  # whether the Services of a pod that stops first also publish unready pods, whether one selects on a version label, and which pods a route's host has
 - apiGroups: [policy]
   resources: [poddisruptionbudgets]
   verbs:
@@ -4523,7 +4523,7 @@ spec:
       dyn(object.spec).all(key, value, key == 'http' ||
         key in oldObject.spec && value == oldObject.spec[key]) &&
       dyn(oldObject.spec).all(key, key in object.spec)
-    message: &weightsOfSubsets the operator may change of a VirtualService only weights of the subsets stable and canary
+    message: &weightsOfSubsets the operator may change of a VirtualService only weights of the subsets stable and canary, or between two subsets of one host
   - expression: >-
       size(variables.http) == size(variables.oldHttp) && dyn(variables.http).all(i, route,
         size(route) == size(variables.oldHttp[i]) && route.all(key, value,
@@ -4536,7 +4536,9 @@ spec:
             key in variables.oldHttp[i].route[j] && value == variables.oldHttp[i].route[j][key]) &&
           variables.oldHttp[i].route[j].all(key, key == 'weight' || key in part) &&
           (part.?weight == variables.oldHttp[i].route[j].?weight ||
-            part.destination.?subset.orValue('') in ['stable', 'canary'])))
+            part.destination.?subset.orValue('') in ['stable', 'canary'] ||
+            size(route.route) == 2 && route.route.all(each, has(each.destination.subset) &&
+              each.destination.host == part.destination.host))))
     message: *weightsOfSubsets
 
 ---
@@ -4572,6 +4574,13 @@ spec:
     expression: oldObject.spec.?subsets.orValue([])
   - name: tracks
     expression: "['stable', 'canary']"
+  # The revision in a subset takes all other pods out of it. Two subsets of one workload never give a
+  # label different values. Those of two workloads do, so a stolen token cannot disconnect them.
+  - name: narrowable
+    expression: >-
+      variables.tracks + dyn(variables.oldSubsets).filter(one, dyn(variables.oldSubsets).exists(other,
+        other.name != one.name && one.?labels.orValue({}).all(key, value, key == 'hotupgrade.io/revision' ||
+          other.?labels[?key].orValue(value) == value))).map(one, string(one.name))
   validations:
   - expression: "!has(request.subResource) || request.subResource == ''"
     message: the operator may not change a DestinationRule's status
@@ -4590,7 +4599,7 @@ spec:
       dyn(object.spec).all(key, value, key == 'subsets' ||
         key in oldObject.spec && value == oldObject.spec[key]) &&
       dyn(oldObject.spec).all(key, key == 'subsets' || key in object.spec)
-    message: &labelOfSubsets the operator may change of a DestinationRule only the label hotupgrade.io/revision of the subsets stable and canary
+    message: &labelOfSubsets the operator may change of a DestinationRule only the label hotupgrade.io/revision of the subsets stable and canary, or of two that can select the same pods
   - expression: >-
       size(variables.subsets) >= size(variables.oldSubsets) &&
       dyn(variables.oldSubsets).all(i, old,
@@ -4601,10 +4610,11 @@ spec:
   - expression: >-
       dyn(variables.oldSubsets).all(i, old,
         old.?labels.orValue({}).all(key, value,
-          key == 'hotupgrade.io/revision' && old.name in variables.tracks ||
+          key == 'hotupgrade.io/revision' &&
+            (old.name in variables.narrowable || !(key in variables.subsets[i].?labels.orValue({}))) ||
           key in variables.subsets[i].?labels.orValue({}) && value == variables.subsets[i].labels[key]) &&
         variables.subsets[i].?labels.orValue({}).all(key,
-          key == 'hotupgrade.io/revision' && old.name in variables.tracks ||
+          key == 'hotupgrade.io/revision' && old.name in variables.narrowable ||
           key in old.?labels.orValue({})))
     message: *labelOfSubsets
   # The operator may add a missing subset, stable or canary.

@@ -15,7 +15,8 @@ class VirtualServiceRef(Wire, frozen=True, kw_only=True):
 
 class DestinationRuleRef(Wire, frozen=True, kw_only=True):
     name: Name
-    """A DestinationRule for the same host. The operator adds the subsets stable and canary."""
+    """A DestinationRule for the same host. Both subsets of the route must select the workload's
+    pods, and no others. The operator adds missing ones that are named stable or canary."""
 
 
 class Istio(Wire, frozen=True, kw_only=True):

@@ -16,9 +16,19 @@ NOTE, REVISION = ANNOTATION.replace("/", "~1"), LABEL_REVISION.replace("/", "~1"
 ISTIO, GATEWAY = "networking.istio.io/v1", "gateway.networking.k8s.io/v1"
 VIRTUAL, RULE, ROUTE, SERVICE = "virtualservice", "destinationrule", "httproute", "service"
 SELECTOR, LABELS = f"/spec/selector/{REVISION}", "/spec/subsets/0/labels"
+THIRD = f"/spec/subsets/2/labels/{REVISION}"
 DESTINATIONS = [
     {"destination": {"host": "web", "subset": subset}, "weight": weight}
     for subset, weight in (("stable", 90), ("canary", 0), ("blue", 10))
+]
+PAIRS = [
+    {"route": [{"destination": {"host": h, "subset": s}, "weight": 50} for h, s in pair]}
+    for pair in ((("web", "v1"), ("web", "v2")), (("web", "v1"), ("cart", "v2")))
+]
+VERSIONS = [
+    {"name": "v1", "labels": {"version": "a"}},
+    {"name": "v2", "labels": {"version": "a", "app": "web"}},
+    {"name": "v3", "labels": {"version": "b", LABEL_REVISION: "x"}},
 ]
 BACKENDS = [{"name": name, "port": 80, "weight": 1} for name in ("stable", "canary")]
 
@@ -47,13 +57,15 @@ OBJECTS = [
             "host": "web",
             "subsets": [
                 {"name": "stable", "labels": {"app": "web", LABEL_REVISION: "x"}},
-                {"name": "blue", "labels": {"app": "web"}},
+                {"name": "blue", "labels": {"app": "blue"}},
             ],
         },
     ),
     whole(
         GATEWAY, "HTTPRoute", {"hostnames": ["a.example.com"], "rules": [{"backendRefs": BACKENDS}]}
     ),
+    whole(ISTIO, "VirtualService", {"hosts": ["*"], "http": PAIRS}, "pairs"),
+    whole(ISTIO, "DestinationRule", {"host": "web", "subsets": VERSIONS}, "versions"),
     selecting("web", **{LABEL_NAME: "web"}),
     selecting("others"),
 ]
@@ -63,6 +75,9 @@ Change = tuple[str, str, str, str, object]
 ALLOWED: dict[str, Change] = {
     "weights of a VirtualService": (VIRTUAL, "web", "add", "/spec/http/0/route/1/weight", 50),
     "a weight taken out": (VIRTUAL, "web", "remove", "/spec/http/0/route/1/weight", None),
+    "weights of two subsets": (VIRTUAL, "pairs", "add", "/spec/http/0/route/1/weight", 10),
+    "one of two subsets of the same pods": (RULE, "versions", "add", f"{LABELS}/{REVISION}", "y"),
+    "any subset that selects all": (RULE, "versions", "remove", THIRD, None),
     "the record on one": (VIRTUAL, "web", "add", f"/metadata/annotations/{NOTE}", "{}"),
     "what a subset selects": (RULE, "web", "add", f"{LABELS}/{REVISION}", "y"),
     "a subset that selects all": (RULE, "web", "remove", f"{LABELS}/{REVISION}", None),
@@ -95,6 +110,8 @@ REFUSED: dict[str, tuple[Change, str]] = {
         (VIRTUAL, "web", "add", "/spec/http/0/route/2/weight", 50),
         WEIGHTS,
     ),
+    "weights of two hosts": ((VIRTUAL, "pairs", "add", "/spec/http/1/route/1/weight", 9), WEIGHTS),
+    "the subset of another workload": ((RULE, "versions", "add", THIRD, "y"), SUBSETS),
     "a destination more": (
         (VIRTUAL, "web", "add", "/spec/http/0/route/-", DESTINATIONS[0]),
         WEIGHTS,

@@ -7,8 +7,9 @@ import msgspec
 
 from hotupgrade_api.resource import LABEL_NAME, LABEL_REVISION
 from hotupgrade_api.traffic_routing import GatewayAPI, HttpRouteRef, TrafficRouting
+from hotupgrade_operator.features.routes.destinations import Service
 from hotupgrade_operator.features.routes.gateway.route import GatewayRoute, TrackServices
-from hotupgrade_operator.features.routes.gateway.types import HttpRoute, Service
+from hotupgrade_operator.features.routes.gateway.types import HttpRoute
 from hotupgrade_operator.features.routes.original_weights import ANNOTATION
 from hotupgrade_operator.objects.kube.json_patch import Patch
 from hotupgrade_operator.release.model.features import CANARY, STABLE

@@ -13,9 +13,11 @@ from hotupgrade_api.traffic_routing import (
     VirtualServiceRef,
 )
 from hotupgrade_operator.features.routes.istio.route import IstioRoute
-from hotupgrade_operator.features.routes.istio.types import DestinationRule, VirtualService
+from hotupgrade_operator.features.routes.istio.subsets import UNKNOWN_HOST, Host
+from hotupgrade_operator.features.routes.istio.types import DestinationRule, Tracks, VirtualService
 from hotupgrade_operator.features.routes.original_weights import ANNOTATION
 from hotupgrade_operator.objects.kube.json_patch import Patch
+from hotupgrade_operator.release.model.features import CANARY, STABLE
 from tests.worlds.routed_world import Object, RoutedWorld, upgrading
 
 ROUTING = TrafficRouting(
@@ -26,12 +28,14 @@ ROUTING = TrafficRouting(
 )
 
 
-def service_object(stable: int | None = 100, canary: int | None = 0) -> Object:
+def service_object(
+    stable: int | None = 100, canary: int | None = 0, subsets: Tracks = (STABLE, CANARY)
+) -> Object:
     def destination(subset: str, weight: int | None) -> Object:
         made: Object = {"destination": {"host": "web", "subset": subset}}
         return made if weight is None else {**made, "weight": weight}
 
-    routes = [destination("stable", stable), destination("canary", canary)]
+    routes = [destination(subsets[0], stable), destination(subsets[1], canary)]
     other = {"name": "other", "route": [{"destination": {"host": "other"}}]}
     return {
         "metadata": {"name": "web", "resourceVersion": "1"},
@@ -41,13 +45,18 @@ def service_object(stable: int | None = 100, canary: int | None = 0) -> Object:
 
 def rule_object(**subsets: Object) -> Object:
     made = [{"name": name, "labels": labels} for name, labels in subsets.items()]
-    return {"metadata": {"name": "web", "resourceVersion": "1"}, "spec": {"subsets": made}}
+    return {
+        "metadata": {"name": "web", "resourceVersion": "1"},
+        "spec": {"host": "web", "subsets": made},
+    }
 
 
 @dataclass
 class MeshWorld(RoutedWorld):
     service: Object = field(default_factory=service_object)
     rule: Object = field(default_factory=lambda: rule_object(stable={}, canary={}))
+    subsets: Tracks = (STABLE, CANARY)
+    host: Host = UNKNOWN_HOST
 
     def routed(self) -> IstioRoute:
         routing = self.world.seen.spec.traffic_routing
@@ -58,6 +67,7 @@ class MeshWorld(RoutedWorld):
             "web",
             self.world.seen.name,
             tuple(istio.virtual_service.routes) if istio else (),
+            self.host,
             settled_weights=self.settled,
             settled_binding=self.settled,
         )
@@ -73,7 +83,8 @@ class MeshWorld(RoutedWorld):
         return [d.get("weight") for d in routes["primary"]["route"]]
 
     def revision(self, track: str) -> str | None:
-        found = [s for s in self.rule["spec"]["subsets"] if s["name"] == track]
+        name = self.subsets[track == CANARY]
+        found = [s for s in self.rule["spec"]["subsets"] if s["name"] == name]
         return found[0]["labels"].get(LABEL_REVISION) if found else None
 
 

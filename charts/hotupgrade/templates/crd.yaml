@@ -1136,7 +1136,7 @@ spec:
                             type: string
                             maxLength: 253
                             minLength: 1
-                            description: A DestinationRule for the same host. The operator adds the subsets stable and canary.
+                            description: A DestinationRule for the same host. Both subsets of the route must select the workload's pods, and no others. The operator adds missing ones that are named stable or canary.
                         required:
                         - name
                         description: The DestinationRule with the subsets that the weights refer to.

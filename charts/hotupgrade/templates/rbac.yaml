@@ -54,7 +54,7 @@
 - apiGroups: [""]
   resources: [services]
   verbs:
-  - list  # whether the Services of a pod that stops first also publish unready pods, and whether one selects on a version label
+  - list  # whether the Services of a pod that stops first also publish unready pods, whether one selects on a version label, and which pods a route's host has
 - apiGroups: [policy]
   resources: [poddisruptionbudgets]
   verbs:
@@ -126,7 +126,7 @@
 - apiGroups: [networking.istio.io]
   resources: [destinationrules]
   verbs:
-  - get  # the labels of the subsets stable and canary
+  - get  # the labels of a route's two subsets
   - patch  # selects revisions during an upgrade; an admission policy refuses other changes
 {{- end }}
 {{- if .Values.gatewayAPI.enabled }}

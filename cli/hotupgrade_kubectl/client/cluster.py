@@ -183,6 +183,13 @@ class Cluster:
         what = f"read {resource.plural} {name} in namespace {self.namespace}"
         return await api_request.get(self.api, what, resource.path(self.namespace, name))
 
+    async def selected(self, resource: Resource, labels: str, kind: type[T]) -> list[T]:
+        """labels: a label selector; empty for all."""
+        what = f"list the {resource.plural} in namespace {self.namespace}"
+        query = {"labelSelector": labels} if labels else {}
+        page = Page[kind]  # type: ignore[valid-type]  # the caller chooses it
+        return await self._all(what, resource.path(self.namespace), query, page)
+
     async def pods(self, name: str) -> list[Pod]:
         """The pods with the HotUpgrade's label."""
         what = f"list the pods in namespace {self.namespace}"

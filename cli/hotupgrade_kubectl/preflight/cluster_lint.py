@@ -81,19 +81,26 @@ async def _of_cluster(cluster: Cluster, spec: HotUpgradeSpec) -> Workload:
         return Workload(found=False)
 
 
-async def _of_route(
-    cluster: Cluster, hot_upgrade: Document, spec: HotUpgradeSpec, workload: Workload, rest: Index
-) -> list[PreflightFinding]:
-    """Whether the route could be steered, by the operator's own rules. Empty without a route."""
+@dataclass(frozen=True)
+class _RouteObjects:
+    """Takes an object from the files, or else from the cluster. `written_namespace` is that of the
+    HotUpgrade's manifest."""
 
-    async def read(resource: Resource, name: str, kind: type[T]) -> T | None:
-        """The object from the files, or else from the cluster; None if it exists in neither."""
+    cluster: Cluster
+    files: Index
+    written_namespace: str
+
+    @property
+    def namespace(self) -> str:
+        return self.cluster.namespace
+
+    async def read(self, resource: Resource, name: str, kind: type[T]) -> T | None:
         singular = resource.plural.removesuffix("s")
-        if each := rest.find(resource.group, singular, hot_upgrade.namespace, name):
+        if each := self.files.find(resource.group, singular, self.written_namespace, name):
             raw = msgspec.json.encode(without_nulls(each.value))
         else:
             try:
-                raw = await cluster.route_object(resource, name)
+                raw = await self.cluster.route_object(resource, name)
             except NotFound:
                 return None
         try:
@@ -101,11 +108,23 @@ async def _of_route(
         except msgspec.DecodeError as error:
             raise CannotReach(f"cannot read {resource.plural} {name}: {error}") from error
 
+    async def select(self, resource: Resource, labels: str, kind: type[T]) -> Sequence[T]:
+        try:
+            return await self.cluster.selected(resource, labels, kind)
+        except NotFound:  # the cluster lacks this kind, and the route is in the files
+            return ()
+
+
+async def _of_route(
+    cluster: Cluster, hot_upgrade: Document, spec: HotUpgradeSpec, workload: Workload, rest: Index
+) -> list[PreflightFinding]:
+    """Whether the route could be steered, by the operator's own rules. Empty without a route."""
     if spec.traffic_routing is None:
         return []
-    labels = workload.spec.template.metadata.labels or None  # empty for a custom workload
+    objects = _RouteObjects(cluster, rest, hot_upgrade.namespace)
     try:
-        return await route_findings(spec.traffic_routing, hot_upgrade.name, labels, read)
+        pods = list((await cluster.pod_labels(hot_upgrade.name)).values())
+        return await route_findings(spec, hot_upgrade.name, workload, pods, objects)
     except CannotReach as error:
         level = PreflightLevel.WARN.value
         return [PreflightFinding(check=PreflightCheck.ROUTES, level=level, message=str(error))]

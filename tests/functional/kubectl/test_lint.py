@@ -13,7 +13,7 @@ from tests.bad_input.manifest_texts import WHOLE
 from tests.functional.kubectl.plugin import PLUGIN, SPEC, Object, Plugin, linted
 from tests.functional.operator.operator_parts import until
 from tests.unit.kubectl.linted import deployment
-from tests.worlds import gateway_world
+from tests.worlds import gateway_world, mesh_world
 
 
 @pytest.mark.parametrize(
@@ -110,8 +110,22 @@ async def test_route_of_a_manifest_is_read_from_the_files_or_the_cluster(
     assert "shop/web: Block: Routes: cannot find HTTPRoute web: must exist" in await output()
     assert "Block: Routes: cannot find Service web-stable" in await output(route)
     assert "Pass: Routes: every route" in await output(route, *services)
+    route["spec"]["rules"][1]["backendRefs"][1]["port"] = 81
+    assert "names port 81 of Service web-canary: must be 80" in await output(route, *services)
     template["metadata"]["labels"]["app"] = "shop"
     assert "Service web-stable selects app=web" in await output(route, *services)
+
+    hot_upgrade["spec"] = {**SPEC, "trafficRouting": msgspec.to_builtins(mesh_world.ROUTING)}
+    istio = {"apiVersion": "networking.istio.io/v1"}
+    virtual = {**mesh_world.service_object(90, 10, ("v1", "v2")), **istio, "kind": "VirtualService"}
+    host = {**services[0], "metadata": {"name": "web"}, "spec": {"selector": {"app": "shop"}}}
+
+    async def with_subset(**labels: str) -> str:
+        rule = {**mesh_world.rule_object(v1={}, v2=labels), **istio, "kind": "DestinationRule"}
+        return await output(virtual, rule, host)
+
+    assert "Pass: Routes: every route" in await with_subset(app="shop")
+    assert "selects version=v2, and the workload's pods lack" in await with_subset(version="v2")
 
 
 async def test_file_without_a_hot_upgrade_is_an_error(tmp_path: Path) -> None:

@@ -77,7 +77,7 @@ def test_routes_of_a_virtual_service_are_found_and_restored() -> None:
     record["web"] = {"destinationRule": "web", "weights": dict.fromkeys(NAMES, (100, 0))}
     metadata = Metadata(name="web", annotations={ANNOTATION: json.dumps(record)})
     service = istio_types.VirtualService(metadata, istio_types.ServiceSpec(routes))
-    found = istio_route.splits(service, NAMES)
+    found = istio_route.splits(service, NAMES, "web")
     assert [split.name for split in found] == NAMES
     assert istio_route.conflict(service, found, "web") == ""
     patch = istio_route.restore(service, "web")

@@ -27,12 +27,16 @@ class ObservedRoute(Protocol):
 
     @property
     def problem(self) -> str:
-        """Returns why the route's weights cannot be changed, or "" if they can."""
+        """Returns why no upgrade can use the route, or "" if one can."""
 
     @property
     def canary_weights(self) -> tuple[int, ...]:
-        """Returns the canary's weight in percent for each rule that splits traffic, or () if there
-        is a problem."""
+        """Returns the canary's weight in percent for each rule that splits traffic, or () if the
+        weights cannot be changed."""
+
+    def dead_end(self, track: str) -> str:
+        """Returns why requests for this track would miss the workload's pods, or "". That is a
+        problem, but one that leaves the weights changeable."""
 
     def is_shifted_for(self, hot_upgrade: str) -> bool:
         """Returns whether its annotation has the original weights for this HotUpgrade."""

@@ -7,7 +7,7 @@ from typing import Protocol
 from kubernetes.aio import client
 
 from hotupgrade_api.traffic_routing import TrafficRouting
-from hotupgrade_operator.clients.api.object_client import JSON_PATCH, ObjectClient
+from hotupgrade_operator.clients.api.object_client import JSON_PATCH, ObjectClient, Query
 from hotupgrade_operator.features.routes.observed_route import ObservedRoute
 from hotupgrade_operator.objects.kube.json_patch import Patch
 from hotupgrade_operator.objects.kube.resource import Resource
@@ -68,8 +68,10 @@ class RouteClient:
     def __init__(self, api: client.ApiClient) -> None:
         self._api = api
 
-    async def list_raw(self, resource: Resource, namespace: str) -> bytes:
-        return await ObjectClient(self._api, resource).list(namespace)
+    async def list_raw(
+        self, resource: Resource, namespace: str, query: Query | None = None
+    ) -> bytes:
+        return await ObjectClient(self._api, resource).list(namespace, query)
 
     async def get_raw(self, resource: Resource, namespace: str, name: str) -> bytes | None:
         """Returns None if the object does not exist."""

@@ -23,15 +23,24 @@ from hotupgrade_operator.release.rollout.plan import Plan
 
 
 def with_route_patches(wanted: Wanted, view: TrafficView, plan: Plan) -> Plan:
-    if plan.goal is Goal.KEEP and plan.target.revision != plan.memory.stable_revision:
-        return plan
+    is_frozen = plan.goal is Goal.KEEP and plan.target.revision != plan.memory.stable_revision
     found: list[Patch] = []
     for route in view.routes:
-        if plan.traffic is not None and route is view.named:
+        if is_frozen:
+            found += _avoid_dead_end(wanted.seen, route) if route is view.named else []
+        elif plan.traffic is not None and route is view.named:
             found += _shift(wanted.seen, route, plan.traffic)
         else:
             found += restore(route, wanted.seen.name)
     return replace(plan, stages=replace(plan.stages, routes=tuple(map(MoveTraffic, found))))
+
+
+def _avoid_dead_end(seen: Observation, route: ObservedRoute) -> list[Patch]:
+    """A refused spec leaves an upgrade as it is, but no request may go to a canary without pods."""
+    if not route.is_shifted_for(seen.name) or route.dead_end(STABLE) or not route.dead_end(CANARY):
+        return []
+    stable = route.revision_of(STABLE)
+    return route.shift(0, seen.name) if stable == UNBOUND or pods_of(seen, stable) else []
 
 
 def _shift(seen: Observation, route: ObservedRoute, desired: DesiredTraffic) -> list[Patch]:

@@ -1,6 +1,7 @@
 """An API server's part of routes: objects by path, JSON patches, and a watch without changes."""
 
 import asyncio
+import re
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -32,6 +33,7 @@ class RouteServer:
             [
                 web.get("/apis/{group}/v1/{plural}", self._everywhere),
                 web.get(CUSTOM, self._all),
+                web.get("/api/v1/namespaces/{namespace}/{plural}", self._selected),
                 web.get(f"{CUSTOM}/{{name}}", self._one),
                 web.patch(f"{CUSTOM}/{{name}}", self._change),
                 web.get(f"{CORE}/{{name}}", self._one),
@@ -69,6 +71,18 @@ class RouteServer:
             return web.json_response({}, status=404)
         service = request.query.get("labelSelector", "").removeprefix("kubernetes.io/service-name=")
         found = [value for name, value in of_kind.items() if not service or name == service]
+        return web.json_response({"items": found})
+
+    async def _selected(self, request: web.Request) -> web.Response:
+        """By name, or by labels with = and !=."""
+        name = request.query.get("fieldSelector", "").removeprefix("metadata.name=")
+        terms = re.findall(r"([^,!=]+)(!?)=([^,]*)", request.query.get("labelSelector", ""))
+        found = [
+            each
+            for key, each in self.objects.get(request.match_info["plural"], {}).items()
+            if name in ("", key)
+            and all((each["metadata"]["labels"].get(k) == v) != bool(no) for k, no, v in terms)
+        ]
         return web.json_response({"items": found})
 
     async def _one(self, request: web.Request) -> web.Response:

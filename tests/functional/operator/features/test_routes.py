@@ -13,6 +13,7 @@ from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.features.routes.controller import RouteController
 from hotupgrade_operator.features.routes.observed_route import TrafficView
 from hotupgrade_operator.features.routes.original_weights import ANNOTATION
+from hotupgrade_operator.objects.workload_reader import read_spec
 from hotupgrade_operator.release.model.features import CANARY, STABLE
 from hotupgrade_operator.release.model.observation import Observation
 from tests.functional.operator.features.route_server import RouteServer
@@ -102,6 +103,45 @@ async def test_weights_are_not_settled_when_a_route_is_first_seen(routing: Traff
         named = (await routes.observe(observed)).named
     assert named is not None
     assert (named.problem, named.settled_weights) == ("", False)
+
+
+async def test_host_of_a_virtual_service_is_read_with_the_pods_of_other_workloads() -> None:
+    owner = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "next", "controller": True}
+    other = {"name": "next-0", "labels": {"app": "web"}, "ownerReferences": [owner]}
+    objects: dict[str, dict[str, Object]] = {
+        "virtualservices": {"web": mesh_world.service_object(90, 10, ("v1", "v2"))},
+        "destinationrules": {"web": mesh_world.rule_object(v1={}, v2={})},
+        "services": {"web": {"metadata": {"name": "web"}, "spec": {"selector": {"app": "web"}}}},
+        "pods": {"next-0": {"metadata": other}},
+    }
+    workload = read_spec({"template": {"metadata": {"labels": {"app": "web"}}}})
+    asked = spec(GOOD, traffic_routing=mesh_world.ROUTING)
+    async with served(objects, ISTIO="true") as (_, routes):
+
+        async def problem() -> str:
+            named = (await routes.observe(replace(seen(), spec=asked, workload=workload))).named
+            assert named is not None
+            return named.problem
+
+        assert "selects the pod next-0 of another workload" in await problem()
+        other["labels"] = {"app": "next"}
+        assert await problem() == ""
+        objects["services"].clear()
+        assert "cannot find Service web" in await problem()
+
+
+async def test_unresolved_reference_counts_only_while_both_services_have_pods() -> None:
+    objects = gateway_objects()
+    condition = {"type": "ResolvedRefs", "status": "False", "reason": "EndpointsNotFound"}
+    objects["httproutes"]["web"]["status"] = {"parents": [{"conditions": [condition]}]}
+    async with served(objects) as (_, routes):
+        named = (await until_settled(routes, seen())).named
+        assert named is not None
+        assert "ResolvedRefs False" in named.problem
+        await routes.apply("default", *named.bind({CANARY: "without-pods"}))
+        named = (await routes.observe(seen())).named
+        assert named is not None
+        assert named.problem == ""
 
 
 async def test_wait_for_the_proxies_begins_when_the_controller_has_seen_the_route() -> None:

@@ -7,10 +7,18 @@ only weights, and tests that the object is the observed one.
 
 import hashlib
 import json
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 
 from hotupgrade_operator.features.routes import original_weights
+from hotupgrade_operator.features.routes.destinations import (
+    Labels,
+    Service,
+    misses_pods,
+    misses_port,
+)
 from hotupgrade_operator.features.routes.gateway import services
 from hotupgrade_operator.features.routes.gateway.types import (
     ROUTES,
@@ -18,7 +26,6 @@ from hotupgrade_operator.features.routes.gateway.types import (
     HttpRoute,
     OriginalWeights,
     Rule,
-    Service,
 )
 from hotupgrade_operator.features.routes.observed_route import RouteMismatch, listed, not_found
 from hotupgrade_operator.objects.kube.json_patch import Operation, Patch, same
@@ -146,6 +153,25 @@ def restore(route: HttpRoute, hot_upgrade: str) -> Patch | None:
     )
 
 
+def unresolved(route: HttpRoute, service: str) -> str:
+    """Returns what a gateway's controller says if it cannot use this backend, or "". The condition
+    is for the whole route, so it does not count if it names only other backends."""
+    backends = {backend.name for rule in route.spec.rules for backend in rule.backend_refs}
+    for condition in (each for parent in route.status.parents for each in parent.conditions):
+        named = backends.intersection(re.findall(r"[a-z0-9-]+", condition.message))
+        if (
+            (condition.type, condition.status) == ("ResolvedRefs", "False")
+            and condition.observed_generation >= route.metadata.generation
+            and (service in named or not named)
+        ):
+            return (
+                f"{route.kind} {route.metadata.name} has the condition ResolvedRefs False "
+                f"({condition.reason}: {condition.message}): its gateway must be able to use "
+                f"Service {service}"
+            )
+    return ""
+
+
 def _every_split(route: HttpRoute, tracks: TrackServices) -> tuple[RuleSplit, ...]:
     """Returns a split for each rule that has each track exactly once."""
     found = []
@@ -185,33 +211,40 @@ def _set_weights(split: RuleSplit, stable: int | None, canary: int | None) -> It
 class GatewayRoute:
     """`services` has the existing Services by track. `rules` names the rules to use; if it is
     empty, every rule with both tracks is used. `pods` has the labels of the workload's pods, if
-    they are known."""
+    they are known. Some controllers report a Service without ready pods as an unresolved
+    reference, so their verdict counts only if each track `has_pods`."""
 
     route: HttpRoute
     services: Mapping[str, Service]
     tracks: TrackServices
     hot_upgrade: str
-    pods: Mapping[str, str] | None = None
+    pods: Labels | None = None
     rules: tuple[str, ...] = ()
+    has_pods: bool = True
     settled_weights: bool = True
     settled_binding: bool = True
 
     @property
     def problem(self) -> str:
-        for track, name in ((STABLE, self.tracks.stable), (CANARY, self.tracks.canary)):
-            if track not in self.services:
-                return not_found(f"Service {name}")
-            if why := services.problem(self.services[track], self.hot_upgrade, self.pods):
-                return why
-        try:
-            self._splits()
-        except RouteMismatch as error:
-            return str(error)
-        return ""
+        return self._mismatch or self.dead_end(STABLE) or self.dead_end(CANARY)
 
     @property
     def canary_weights(self) -> tuple[int, ...]:
-        return () if self.problem else tuple(split.canary_percent for split in self._splits())
+        return () if self._mismatch else tuple(split.canary_percent for split in self._splits())
+
+    def dead_end(self, track: str) -> str:
+        if self._mismatch:
+            return ""
+        route, service = self.route, self.services[track]
+        for split in self._splits():
+            backend = split.rule.backend_refs[split.stable if track == STABLE else split.canary]
+            rule = repr(split.rule.name) if split.rule.name else split.index
+            where = f"rule {rule} of {route.kind} {route.metadata.name}"
+            if why := misses_port(where, service, backend.port):
+                return why
+        name = service.metadata.name
+        why = misses_pods(f"Service {name}", service.spec.selector, self.pods)
+        return why or (unresolved(route, name) if self.has_pods else "")
 
     def is_shifted_for(self, hot_upgrade: str) -> bool:
         return hot_upgrade in original_weights.read(self.route.metadata, OriginalWeights)
@@ -236,6 +269,20 @@ class GatewayRoute:
     def restore(self, hot_upgrade: str) -> list[Patch]:
         patch = restore(self.route, hot_upgrade)
         return [patch] if patch else []
+
+    @cached_property
+    def _mismatch(self) -> str:
+        """Returns why no weight can be changed, or ""."""
+        for track, name in ((STABLE, self.tracks.stable), (CANARY, self.tracks.canary)):
+            if track not in self.services:
+                return not_found(f"Service {name}")
+            if why := services.problem(self.services[track], self.hot_upgrade):
+                return why
+        try:
+            self._splits()
+        except RouteMismatch as error:
+            return str(error)
+        return ""
 
     def _splits(self) -> tuple[RuleSplit, ...]:
         """Raises RouteMismatch."""

@@ -1,12 +1,12 @@
 """Binds a Service to a revision by its selector, and checks that its EndpointSlices follow."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 
 import msgspec
 
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import LABEL_NAME, LABEL_REVISION
-from hotupgrade_operator.features.routes.gateway.types import Service
+from hotupgrade_operator.features.routes.destinations import Service
 from hotupgrade_operator.objects.kube.json_patch import Operation, Patch, same
 from hotupgrade_operator.objects.kube.resource import SERVICES
 from hotupgrade_operator.release.model.observation import PodObservation
@@ -14,9 +14,8 @@ from hotupgrade_operator.release.model.observation import PodObservation
 PATH = f"/spec/selector/{LABEL_REVISION.replace('/', '~1')}"
 
 
-def problem(service: Service, hot_upgrade: str, pods: Mapping[str, str] | None) -> str:
-    """Returns why the Service cannot be bound to a revision, or "" if it can. `pods` has the labels
-    of the workload's pods, if they are known.
+def problem(service: Service, hot_upgrade: str) -> str:
+    """Returns why the Service cannot be bound to a revision, or "" if it can.
 
     With the label hotupgrade.io/name, the Service's owner allows the operator to change it. The
     chart denies changes of any other Service, so a stolen token of the operator cannot break
@@ -24,12 +23,6 @@ def problem(service: Service, hot_upgrade: str, pods: Mapping[str, str] | None) 
     name, selector = service.metadata.name, service.spec.selector or {}
     if not selector:
         return f"Service {name} has no selector: must select the workload's pods"
-    wanted = {key: value for key, value in selector.items() if key != LABEL_REVISION}
-    if pods is not None and not wanted.items() <= pods.items():
-        return (
-            f"Service {name} selects {_written(wanted)}, and the workload's pods have "
-            f"{_written(pods)}: must select the workload's pods"
-        )
     if service.metadata.labels.get(LABEL_NAME) != hot_upgrade:
         return (
             f"Service {name} does not have the label {LABEL_NAME}: {hot_upgrade}, which allows the "
@@ -101,10 +94,6 @@ def are_current(endpoints: frozenset[str], pods: Iterable[PodObservation], revis
         if not selected and pod.uid in endpoints:
             return False
     return True
-
-
-def _written(labels: Mapping[str, str]) -> str:
-    return ",".join(f"{key}={value}" for key, value in sorted(labels.items())) or "no labels"
 
 
 def _patch(service: Service, operation: Operation, what: str) -> Patch:

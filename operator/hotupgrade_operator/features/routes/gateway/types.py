@@ -1,4 +1,4 @@
-"""The fields of HTTPRoutes, GRPCRoutes and Services that the operator reads."""
+"""The fields of HTTPRoutes and GRPCRoutes that the operator reads."""
 
 from typing import Any
 
@@ -17,6 +17,7 @@ class BackendRef(msgspec.Struct, frozen=True):
     group: str = ""
     kind: str = "Service"
     namespace: str = ""  # empty: the route's namespace
+    port: int | None = None
     weight: int | None = None
 
     @property
@@ -38,6 +39,9 @@ class RouteSpec(msgspec.Struct, frozen=True):
 
 class Condition(msgspec.Struct, frozen=True, rename="camel"):
     type: str = ""
+    status: str = ""
+    reason: str = ""
+    message: str = ""
     observed_generation: int = 0
 
 
@@ -66,15 +70,6 @@ class HttpRoute(msgspec.Struct, frozen=True):
             for condition in parent.conditions
             if condition.type == "Accepted"
         )
-
-
-class ServiceSpec(msgspec.Struct, frozen=True):
-    selector: dict[str, str] | None = None
-
-
-class Service(msgspec.Struct, frozen=True):
-    metadata: Metadata = Metadata()
-    spec: ServiceSpec = ServiceSpec()
 
 
 class OriginalWeights(msgspec.Struct, frozen=True, rename="camel"):

@@ -8,15 +8,20 @@ are the observed ones.
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import cached_property
 
 from hotupgrade_api.resource import LABEL_REVISION
 from hotupgrade_operator.features.routes import original_weights
+from hotupgrade_operator.features.routes.istio.subsets import UNKNOWN_HOST, Host, service_of
 from hotupgrade_operator.features.routes.istio.types import (
     DESTINATION_RULES,
     VIRTUAL_SERVICES,
+    Destination,
     DestinationRule,
+    HttpRoute,
     OriginalWeights,
     Subset,
+    Tracks,
     VirtualService,
 )
 from hotupgrade_operator.features.routes.observed_route import RouteMismatch, listed, not_found
@@ -29,7 +34,7 @@ LABEL_KEY = LABEL_REVISION.replace("/", "~1")
 @dataclass(frozen=True)
 class TrackDestination:
     index: int  # in the route's list of destinations
-    host: str
+    to: Destination
     weight: int | None
 
 
@@ -43,12 +48,18 @@ class RouteSplit:
     canary: TrackDestination
 
     @property
+    def tracks(self) -> Tracks:
+        return self.stable.to.subset, self.canary.to.subset
+
+    @property
     def canary_percent(self) -> int:
         stable, canary = self.stable.weight or 0, self.canary.weight or 0
         return 100 * canary // (stable + canary) if stable + canary else 0
 
 
-def splits(service: VirtualService, names: Sequence[str]) -> tuple[RouteSplit, ...]:
+def splits(
+    service: VirtualService, names: Sequence[str], hot_upgrade: str
+) -> tuple[RouteSplit, ...]:
     """Returns the splits of the named routes, or of the only route if none is named. Raises
     RouteMismatch."""
     routes = service.spec.http
@@ -63,24 +74,81 @@ def splits(service: VirtualService, names: Sequence[str]) -> tuple[RouteSplit, .
         if name not in known:
             has = listed([r.name for r in routes])
             raise RouteMismatch(f"cannot find HTTP route {name!r} in {where}; it has {has}")
-    chosen = (index for index, route in enumerate(routes) if not names or route.name in wanted)
-    return tuple(_split(service, index) for index in chosen)
+    chosen = [index for index, route in enumerate(routes) if not names or route.name in wanted]
+    original = original_weights.read(service.metadata, OriginalWeights).get(hot_upgrade)
+    tracks = original.subsets if original else _tracks(service, routes[chosen[0]])
+    return tuple(_split(service, index, tracks) for index in chosen)
 
 
-def _split(service: VirtualService, index: int) -> RouteSplit:
+def _tracks(service: VirtualService, route: HttpRoute) -> Tracks:
+    """Unless the names say otherwise, the subset with more weight is the stable one. An upgrade
+    changes the weights, so it keeps the result in the annotation. Raises RouteMismatch."""
+    by_weight = sorted(route.route, key=lambda each: -(each.weight or 0))
+    names = [each.destination.subset for each in by_weight]
+    if len(names) != 2 or len({"", *names}) != 3:
+        raise _wrong_subsets(service, route, "two subsets of one host")
+    first, second = names
+    return (second, first) if first == CANARY or second == STABLE else (first, second)
+
+
+def _split(service: VirtualService, index: int, tracks: Tracks) -> RouteSplit:
     """Returns the split of the HTTP route with this index. Raises RouteMismatch."""
     route = service.spec.http[index]
-    tracks = {
-        d.destination.subset: TrackDestination(j, d.destination.host, d.weight)
+    found = {
+        d.destination.subset: TrackDestination(j, d.destination, d.weight)
         for j, d in enumerate(route.route)
     }
-    if len(route.route) != 2 or set(tracks) != {STABLE, CANARY}:
-        subsets = listed([d.destination.subset for d in route.route])
+    if len(route.route) != 2 or set(found) != set(tracks):
+        raise _wrong_subsets(service, route, f"{tracks[0]!r} and {tracks[1]!r}")
+    stable, canary = found[tracks[0]], found[tracks[1]]
+    if stable.to.host != canary.to.host and tracks != (STABLE, CANARY):  # as the chart's policy
         raise RouteMismatch(
-            f"HTTP route {route.name!r} of VirtualService {service.metadata.name} has the subsets "
-            f"{subsets} as destinations: must have {STABLE!r} and {CANARY!r}"
+            f"{_where(service, route.name)} has the hosts {stable.to.host!r} and "
+            f"{canary.to.host!r}: must have two subsets of one host"
         )
-    return RouteSplit(index, route.name, tracks[STABLE], tracks[CANARY])
+    return RouteSplit(index, route.name, stable, canary)
+
+
+def _wrong_subsets(service: VirtualService, route: HttpRoute, right: str) -> RouteMismatch:
+    subsets = listed([each.destination.subset for each in route.route])
+    return RouteMismatch(
+        f"{_where(service, route.name)} has the subsets {subsets} as destinations: "
+        f"must have {right}"
+    )
+
+
+def _where(service: VirtualService, route: str) -> str:
+    which = f"HTTP route {route!r}" if route else "the HTTP route"
+    return f"{which} of VirtualService {service.metadata.name}"
+
+
+def other_user(
+    service: VirtualService,
+    found: Sequence[RouteSplit],
+    others: Sequence[VirtualService],
+    namespace: str,
+) -> str:
+    """Says which other route sends requests to the canary's subset, or returns "". That subset has
+    no pod at the start of an upgrade and after a rollback. Who names it `canary` means that."""
+    canary = found[0].canary.to
+    if canary.subset == CANARY:
+        return ""
+    ours, host = {split.index for split in found}, service_of(canary.host, namespace) or canary.host
+    for each in (service, *others):
+        for index, route in enumerate((*each.spec.http, *each.spec.tcp, *each.spec.tls)):
+            used = (d.destination for d in route.route if d.weight or len(route.route) == 1)
+            if not (each is service and index in ours) and any(
+                (to.subset, service_of(to.host, namespace) or to.host) == (canary.subset, host)
+                for to in used
+            ):
+                which = f"route {route.name!r}" if route.name else "another route"
+                return (
+                    f"{which} of VirtualService {each.metadata.name} also sends requests to subset "
+                    f"{canary.subset!r}, which has no pod at the start of an upgrade: must use "
+                    f"subset {found[0].stable.to.subset!r}, or be one of "
+                    "spec.trafficRouting.istio.virtualService.routes"
+                )
+    return ""
 
 
 def conflict(service: VirtualService, found: Sequence[RouteSplit], hot_upgrade: str) -> str:
@@ -102,7 +170,7 @@ def shift(
     """Gives the canary this weight in percent, and keeps the original weights in the annotation.
     Returns None if nothing changes."""
     originals = original_weights.read(service.metadata, OriginalWeights)
-    original = originals.get(hot_upgrade, OriginalWeights(rule, {}))
+    original = originals.get(hot_upgrade, OriginalWeights(rule, {}, found[0].tracks))
     # The spec may name another route during the upgrade: its weights are kept from then on.
     new = {
         split.name: (split.stable.weight, split.canary.weight)
@@ -116,11 +184,13 @@ def shift(
     operations = [same(service.metadata)]
     if new:
         weights = {**original.weights, **new}
-        originals[hot_upgrade] = OriginalWeights(original.destination_rule, weights)
+        originals[hot_upgrade] = OriginalWeights(
+            original.destination_rule, weights, original.subsets
+        )
         operations += original_weights.write(service.metadata, originals)
     for split in outdated:
         operations += _set_weights(split, *desired)
-    what = f"shifts {weight} % to the subset {CANARY}"
+    what = f"shifts {weight} % to the subset {original.subsets[1]}"
     return Patch(VIRTUAL_SERVICES, service.metadata.name, tuple(operations), what)
 
 
@@ -134,7 +204,7 @@ def restore(service: VirtualService, hot_upgrade: str) -> Patch | None:
         indexes[""] = [0] if len(service.spec.http) == 1 else []  # no name means the only route
         for name, (stable, canary) in original.weights.items():
             with suppress(RouteMismatch):  # the route has other destinations now
-                for split in [_split(service, index) for index in indexes.get(name, ())]:
+                for split in [_split(service, i, original.subsets) for i in indexes.get(name, ())]:
                     yield from _set_weights(split, stable, canary)
 
     return original_weights.restore(
@@ -146,44 +216,61 @@ def _set_weights(split: RouteSplit, stable: int | None, canary: int | None) -> I
     path = f"/spec/http/{split.index}"
     if split.name:
         yield {"op": "test", "path": f"{path}/name", "value": split.name}
-    for track, subset, weight in ((split.stable, STABLE, stable), (split.canary, CANARY, canary)):
+    for track, weight in ((split.stable, stable), (split.canary, canary)):
         item = f"{path}/route/{track.index}"
-        yield {"op": "test", "path": f"{item}/destination/host", "value": track.host}
-        yield {"op": "test", "path": f"{item}/destination/subset", "value": subset}
+        yield {"op": "test", "path": f"{item}/destination/host", "value": track.to.host}
+        yield {"op": "test", "path": f"{item}/destination/subset", "value": track.to.subset}
         yield from original_weights.set_weight(item, weight, track.weight)
 
 
 @dataclass(frozen=True)
 class IstioRoute:
     """`rule` is None if it does not exist. `routes` names the HTTP routes to use, and may be empty
-    if the VirtualService has only one."""
+    if the VirtualService has only one. `others` are the namespace's other VirtualServices."""
 
     service: VirtualService
     rule: DestinationRule | None
     rule_name: str
     hot_upgrade: str
     routes: tuple[str, ...] = ()
+    host: Host = UNKNOWN_HOST
+    others: tuple[VirtualService, ...] = ()
     settled_weights: bool = True
     settled_binding: bool = True
 
     @property
     def problem(self) -> str:
-        if self.rule is None:
-            return not_found(f"DestinationRule {self.rule_name}")
-        try:
-            return conflict(self.service, self._splits(), self.hot_upgrade)
-        except RouteMismatch as error:
-            return str(error)
+        return self._mismatch or self.dead_end(STABLE) or self.dead_end(CANARY)
 
     @property
     def canary_weights(self) -> tuple[int, ...]:
-        return () if self.problem else tuple(split.canary_percent for split in self._splits())
+        return () if self._mismatch else tuple(split.canary_percent for split in self._splits())
+
+    @property
+    def service_name(self) -> str:
+        """Returns the Service that the destinations name, if it is in the same namespace."""
+        namespace = self.host.namespace
+        key = None if self._mismatch else service_of(self._splits()[0].stable.to.host, namespace)
+        return key[1] if key and key[0] == namespace else ""
+
+    def dead_end(self, track: str) -> str:
+        if self._mismatch or self.rule is None:
+            return ""
+        found = self._splits()
+        for split in found:
+            where = _where(self.service, split.name)
+            to = (split.stable if track == STABLE else split.canary).to
+            if why := self.host.dead_end(where, to, self.rule, self.hot_upgrade):
+                return why
+        if track == STABLE:
+            return ""
+        return other_user(self.service, found, self.others, self.host.namespace)
 
     def is_shifted_for(self, hot_upgrade: str) -> bool:
         return hot_upgrade in original_weights.read(self.service.metadata, OriginalWeights)
 
     def revision_of(self, track: str) -> str:
-        return revision_of(self.rule, track) if self.rule else ""
+        return revision_of(self.rule, self._subsets[track]) if self.rule else ""
 
     def shift(self, weight: int, hot_upgrade: str) -> list[Patch]:
         found = self._splits()
@@ -191,20 +278,42 @@ class IstioRoute:
         return [patch] if patch else []
 
     def bind(self, revisions: Mapping[str, str]) -> list[Patch]:
-        patch = bind(self.rule, revisions) if self.rule else None
+        by_subset = {self._subsets[track]: revision for track, revision in revisions.items()}
+        patch = bind(self.rule, by_subset) if self.rule else None
         return [patch] if patch else []
 
     def unbind(self, tracks: Sequence[str]) -> list[Patch]:
-        patch = unbind(self.rule, tracks) if self.rule else None
+        subsets = [self._subsets[track] for track in tracks]
+        patch = unbind(self.rule, subsets) if self.rule else None
         return [patch] if patch else []
 
     def restore(self, hot_upgrade: str) -> list[Patch]:
         patch = restore(self.service, hot_upgrade)
         return [patch] if patch else []
 
+    @cached_property
+    def _mismatch(self) -> str:
+        """Returns why no weight can be changed, or ""."""
+        if self.rule is None:
+            return not_found(f"DestinationRule {self.rule_name}")
+        try:
+            return conflict(self.service, self._splits(), self.hot_upgrade)
+        except RouteMismatch as error:
+            return str(error)
+
+    @cached_property
+    def _subsets(self) -> Mapping[str, str]:
+        """Returns the subset of each track. The annotation has them also if the route is gone."""
+        originals = original_weights.read(self.service.metadata, OriginalWeights)
+        if original := originals.get(self.hot_upgrade):
+            stable, canary = original.subsets
+        else:
+            stable, canary = (STABLE, CANARY) if self._mismatch else self._splits()[0].tracks
+        return {STABLE: stable, CANARY: canary}
+
     def _splits(self) -> tuple[RouteSplit, ...]:
         """Raises RouteMismatch."""
-        return splits(self.service, self.routes)
+        return splits(self.service, self.routes, self.hot_upgrade)
 
 
 def revision_of(rule: DestinationRule, subset: str) -> str:

@@ -4,15 +4,21 @@ import msgspec
 
 from hotupgrade_operator.objects.kube.json_patch import Metadata
 from hotupgrade_operator.objects.kube.resource import Resource
+from hotupgrade_operator.release.model.features import CANARY, STABLE
 
 GROUP, VERSION = "networking.istio.io", "v1"
 VIRTUAL_SERVICES = Resource(GROUP, VERSION, "virtualservices")
 DESTINATION_RULES = Resource(GROUP, VERSION, "destinationrules")
 
 
+class Port(msgspec.Struct, frozen=True):
+    number: int | None = None
+
+
 class Destination(msgspec.Struct, frozen=True):
     host: str = ""
     subset: str = ""
+    port: Port | None = None
 
 
 class WeightedDestination(msgspec.Struct, frozen=True):
@@ -27,6 +33,8 @@ class HttpRoute(msgspec.Struct, frozen=True):
 
 class ServiceSpec(msgspec.Struct, frozen=True):
     http: tuple[HttpRoute, ...] = ()
+    tcp: tuple[HttpRoute, ...] = ()  # only their destinations are read
+    tls: tuple[HttpRoute, ...] = ()
 
 
 class VirtualService(msgspec.Struct, frozen=True):
@@ -40,6 +48,7 @@ class Subset(msgspec.Struct, frozen=True):
 
 
 class RuleSpec(msgspec.Struct, frozen=True):
+    host: str = ""
     subsets: tuple[Subset, ...] | None = None
 
 
@@ -48,8 +57,12 @@ class DestinationRule(msgspec.Struct, frozen=True):
     spec: RuleSpec = RuleSpec()
 
 
-class OriginalWeights(msgspec.Struct, frozen=True, rename="camel"):
+Tracks = tuple[str, str]  # the names of the stable and the canary subset
+
+
+class OriginalWeights(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
     """`weights` has the stable and the canary weight by route name; None if it was not set."""
 
     destination_rule: str
     weights: dict[str, tuple[int | None, int | None]]
+    subsets: Tracks = (STABLE, CANARY)

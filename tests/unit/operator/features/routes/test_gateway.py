@@ -164,9 +164,55 @@ def test_service_must_select_the_pods_of_the_workload() -> None:
     assert replace(found, pods={"app": "web", "tier": "front"}).problem == ""
     wrong = replace(found, pods={"app": "shop", "tier": "front"})
     assert (
-        "Service web-stable selects app=web, and the workload's pods have app=shop,tier=front"
+        "Service web-stable selects app=web, and the workload's pods have app=shop:"
         in wrong.problem
     )
+
+
+def test_backend_must_name_a_port_of_its_service() -> None:
+    gateway = gateway_world(50)
+    gateway.route["spec"]["rules"][1]["backendRefs"][1]["port"] = 8080
+    for _ in range(5):
+        gateway.reconcile()
+    assert (gateway.weights(), gateway.world.revisions()) == ([100, 0], {"image"})
+    words = "rule 1 of HTTPRoute web names port 8080 of Service web-canary: must be 80"
+    assert gateway.routed().problem == words
+
+
+def unresolved(message: str, generation: int = 0) -> Object:
+    condition = {"type": "ResolvedRefs", "status": "False", "reason": "BackendNotFound"}
+    found = {**condition, "message": message, "observedGeneration": generation}
+    return {"parents": [{"conditions": [found]}]}
+
+
+@pytest.mark.parametrize(
+    ("message", "generation", "counts"),
+    [
+        ("backend(web-canary.default.svc.cluster.local) not found", 2, True),
+        ("unsupported protocol", 2, True),
+        ("service default/other not found", 2, False),
+        ("service default/web-canary not found", 1, False),
+    ],
+)
+def test_unresolved_reference_counts_if_it_is_current_and_may_mean_a_track(
+    message: str, generation: int, counts: bool
+) -> None:
+    route = {**route_object(), "status": unresolved(message, generation)}
+    route["metadata"]["generation"] = 2
+    found = gateway_route(route, service_objects())
+    assert (f"ResolvedRefs False (BackendNotFound: {message})" in found.problem) is counts
+    assert replace(found, has_pods=False).problem == ""
+
+
+def test_canary_that_the_gateway_cannot_use_loses_its_weight() -> None:
+    gateway = gateway_world(50)
+    gateway.until(lambda: gateway.weights() == [50, 50])
+    gateway.route["status"] = unresolved("no TLS policy for default/web-canary")
+    for _ in range(10):
+        gateway.reconcile()
+        assert gateway.weights() == [100, 0]
+    del gateway.route["status"]
+    gateway.until(gateway.is_restored)
 
 
 def test_missing_service_is_named() -> None:
