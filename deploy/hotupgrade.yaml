@@ -1307,7 +1307,7 @@ spec:
                   egress:
                     type: array
                     maxItems: 16
-                    description: Where artifacts come from; DNS is always included. Open while pods fetch.
+                    description: Further places that artifacts come from. DNS is always included, and so is the artifact's host if it is a Service or an IP address. Open while pods fetch.
                     items:
                       description: 'A source of artifacts: a CIDR, or pods by their labels and the labels of their namespaces.
 
@@ -2691,7 +2691,7 @@ rules:
 - apiGroups: [""]
   resources: [services]
   verbs:
-  - list  # whether the Services of a pod that stops first also publish unready pods, whether one selects on a version label, and which pods a route's host has
+  - list  # whether the Services of a pod that stops first also publish unready pods, whether one selects on a version label, and which pods are behind a route's host or a file server
 - apiGroups: [policy]
   resources: [poddisruptionbudgets]
   verbs:

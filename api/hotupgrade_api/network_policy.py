@@ -43,4 +43,5 @@ class NetworkPolicy(Wire, frozen=True, kw_only=True):
     also creates the policies that are needed; egress is open only while pods fetch. Ignore:
     neither."""
     egress: Annotated[list[EgressRule], msgspec.Meta(max_length=16)] = []
-    """Where artifacts come from; DNS is always included. Open while pods fetch."""
+    """Further places that artifacts come from. DNS is always included, and so is the artifact's
+    host if it is a Service or an IP address. Open while pods fetch."""

@@ -21,6 +21,7 @@ KINDS = (
     Kind("v1", "limitranges", "LimitRange", short=("limits",)),
     Kind("v1", "persistentvolumeclaims", "PersistentVolumeClaim", short=("pvc",)),
     Kind("v1", "secrets", "Secret"),
+    Kind("v1", "services", "Service", short=("svc",)),
     Kind("v1", "namespaces", "Namespace", namespaced=False, short=("ns",)),
     Kind("apps/v1", "deployments", "Deployment", status=True, short=("deploy",)),
     Kind("apps/v1", "statefulsets", "StatefulSet", status=True, short=("sts",)),

@@ -1216,7 +1216,7 @@ spec:
                   egress:
                     type: array
                     maxItems: 16
-                    description: Where artifacts come from; DNS is always included. Open while pods fetch.
+                    description: Further places that artifacts come from. DNS is always included, and so is the artifact's host if it is a Service or an IP address. Open while pods fetch.
                     items:
                       description: 'A source of artifacts: a CIDR, or pods by their labels and the labels of their namespaces.
 

@@ -54,7 +54,7 @@
 - apiGroups: [""]
   resources: [services]
   verbs:
-  - list  # whether the Services of a pod that stops first also publish unready pods, whether one selects on a version label, and which pods a route's host has
+  - list  # whether the Services of a pod that stops first also publish unready pods, whether one selects on a version label, and which pods are behind a route's host or a file server
 - apiGroups: [policy]
   resources: [poddisruptionbudgets]
   verbs:

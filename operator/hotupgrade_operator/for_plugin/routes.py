@@ -6,8 +6,8 @@ from typing import Protocol, TypeVar
 
 import msgspec
 
-from hotupgrade_api.spec import HotUpgradeSpec, WorkloadRef
 from hotupgrade_api.resource_status import PreflightFinding
+from hotupgrade_api.spec import HotUpgradeSpec, WorkloadRef
 from hotupgrade_api.traffic_routing import GatewayAPI, Istio, TrafficRouting
 from hotupgrade_operator.features.routes.destinations import Labels, Service, pod_labels
 from hotupgrade_operator.features.routes.gateway import route as gateway_route

@@ -12,10 +12,11 @@ from hotupgrade_operator.clients.api.object_client import ObjectClient, Query, n
 from hotupgrade_operator.clients.api.watched_answers import Answer, WatchedAnswers
 from hotupgrade_operator.features.network_policies import connections
 from hotupgrade_operator.features.network_policies.types import API_VERSION, KIND, POLICIES, Policy
-from hotupgrade_operator.objects.kube.resource import PODS, Watching
+from hotupgrade_operator.objects.kube.resource import PODS, SERVICES, Watching
+from hotupgrade_operator.objects.kube.service_ports import Service
 from hotupgrade_operator.objects.pod import Pod
 
-MAX_PODS = 50  # of the cluster's DNS: one that can be reached is enough
+MAX_PODS = 50  # of the cluster's DNS, or of a file server: one that can be reached is enough
 
 
 class NetworkPolicyClient:
@@ -79,6 +80,11 @@ class NetworkPolicyClient:
         """Returns the running pods with this IP address. An empty namespace means all."""
         found = await self._list_pods(namespace, {"fieldSelector": f"status.podIP={address}"})
         return tuple(pod for pod in found if pod.started)
+
+    async def service(self, namespace: str, field: str) -> Service | None:
+        """`field` is a field selector. An empty namespace means all."""
+        raw = await ObjectClient(self._api, SERVICES).list(namespace, {"fieldSelector": field})
+        return next(iter((await decode_answer(raw, Items[Service])).items), None)
 
     async def _list_pods(self, namespace: str, query: Query) -> tuple[Pod, ...]:
         return (await decode_answer(await self._pods.list(namespace, query), Items[Pod])).items

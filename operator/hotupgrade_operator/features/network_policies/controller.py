@@ -19,6 +19,7 @@ from hotupgrade_operator.clients.api.call import ApiError, api_call
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.features.network_policies import blocked_paths
 from hotupgrade_operator.features.network_policies.client import NetworkPolicyClient
+from hotupgrade_operator.features.network_policies.file_server import peer_of_pods
 from hotupgrade_operator.features.network_policies.observer import NetworkObserver
 from hotupgrade_operator.features.network_policies.own_policies import (
     desired_policies,
@@ -28,7 +29,6 @@ from hotupgrade_operator.features.network_policies.own_policies import (
 )
 from hotupgrade_operator.features.network_policies.paths import NetworkView
 from hotupgrade_operator.features.network_policies.types import Peer, Policy
-from hotupgrade_operator.objects.kube.labels import LabelSelector
 from hotupgrade_operator.objects.kube.resource import Watching, not_watching
 from hotupgrade_operator.objects.pod import Pod
 from hotupgrade_operator.release.model.actions import Enlarge, StartUpgrade
@@ -43,7 +43,6 @@ from hotupgrade_operator.runtime.settings import Settings
 
 log = logging.getLogger("hotupgrade.operator")
 
-NAMESPACE_NAME = "kubernetes.io/metadata.name"  # a label that Kubernetes sets
 ROLLBACK_SECONDS = 2.0  # how long a rollback waits for this, at most
 
 
@@ -167,10 +166,7 @@ class NetworkPolicyController:
         }
 
     def _operator_peer(self) -> Peer:
-        return Peer(
-            namespace_selector=LabelSelector({NAMESPACE_NAME: self._settings.namespace}),
-            pod_selector=LabelSelector(self._settings.labels),
-        )
+        return peer_of_pods(self._settings.namespace, self._settings.labels)
 
 
 def _is_ignored(wanted: Wanted) -> bool:

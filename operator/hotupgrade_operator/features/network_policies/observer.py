@@ -2,19 +2,31 @@
 
 import asyncio
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from hotupgrade_api.artifact_host import Host
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
+from hotupgrade_operator.features.network_policies import file_server
 from hotupgrade_operator.features.network_policies.client import NetworkPolicyClient, endpoint_of
 from hotupgrade_operator.features.network_policies.connections import Endpoint
 from hotupgrade_operator.features.network_policies.own_policies import is_own
 from hotupgrade_operator.features.network_policies.paths import UNKNOWN, NetworkView
+from hotupgrade_operator.features.network_policies.types import EgressRule
+from hotupgrade_operator.objects.kube.service_ports import Service
 from hotupgrade_operator.objects.pod import Pod
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.runtime.settings import Settings
 
 DNS_NAMESPACE, DNS_PODS = "kube-system", "k8s-app=kube-dns"  # in most distributions
+
+
+@dataclass(frozen=True)
+class _Server:
+    """See `source`, `source_port` and `to_source` of NetworkView."""
+
+    pods: tuple[Pod, ...] = ()
+    port: int = 0
+    rule: EgressRule | None = None
 
 
 class NetworkObserver:
@@ -49,11 +61,10 @@ class NetworkObserver:
         operator = await self._client.pods_by_name(
             self._settings.namespace, self._settings.pod_name
         )
-        source: tuple[Pod, ...] = ()
+        server = await self._server(host, namespace) if host else _Server()
+        source = server.pods
         dns: tuple[Pod, ...] = ()
-        if host and host.address:
-            source = await self._client.pods_by_address("" if sees_all else namespace, host.address)
-        elif host and sees_all:
+        if host and not host.address and sees_all:
             dns = await self._client.pods_by_label(DNS_NAMESPACE, DNS_PODS)
         spaces = sorted(
             {namespace, *(pod.metadata.namespace for pod in (*operator, *source, *dns))}
@@ -72,8 +83,38 @@ class NetworkObserver:
             pods={name: _in_namespace(end, labels[namespace]) for name, end in view.pods.items()},
             operator=next(iter(endpoints(operator)), UNKNOWN),
             source=next(iter(endpoints(source)), Endpoint(host.address if host else "")),
+            source_port=server.port,
+            to_source=server.rule,
             dns=endpoints(dns),
         )
+
+    async def _server(self, host: Host, namespace: str) -> _Server:
+        where = "" if self._settings.serves_all else namespace
+        if not host.address:
+            service = await self._service_named(host, namespace)
+        elif pods := await self._client.pods_by_address(where, host.address):
+            meta = pods[0].metadata
+            if pods[0].spec.host_network or not meta.labels:  # no labels would select every pod
+                return _Server(pods, rule=file_server.rule_for_address(host))
+            rule = file_server.rule_for_pods(meta.namespace, meta.labels, host.port)
+            return _Server(pods, rule=rule)
+        else:
+            service = await self._client.service(where, f"spec.clusterIP={host.address}")
+        if service is None or not service.spec.selector:
+            return _Server(rule=file_server.rule_for_address(host))
+        space, labels = service.metadata.namespace, service.spec.selector
+        selector = ",".join(f"{key}={value}" for key, value in labels.items())
+        pods = tuple(p for p in await self._client.pods_by_label(space, selector) if p.started)
+        port = file_server.target_port(service, host.port)
+        named = pods[0].spec.named_ports() if pods else {}
+        number = named.get(port, 0) if isinstance(port, str) else port
+        return _Server(pods[:1], number, file_server.rule_for_pods(space, labels, port))
+
+    async def _service_named(self, host: Host, namespace: str) -> Service | None:
+        key, settings = file_server.service_named(host, namespace), self._settings
+        if key is None or not (settings.serves_all or key[0] in settings.served_namespaces):
+            return None
+        return await self._client.service(key[0], f"metadata.name={key[1]}")
 
 
 def _in_namespace(end: Endpoint, namespace_labels: Mapping[str, str]) -> Endpoint:

@@ -90,6 +90,8 @@ def desired_policies(
 def _egress(network: NetworkPolicy, view: NetworkView) -> Iterator[EgressRule]:
     if view.host is not None and not view.host.address:
         yield EgressRule(ports=tuple(Port(p, port) for port in DNS_PORTS for p in ("UDP", "TCP")))
+    if view.to_source is not None:
+        yield view.to_source
     for rule in network.egress:
         ports = tuple(Port(port.protocol, port.port) for port in rule.ports)
         yield EgressRule(peers=(_peer(rule),), ports=ports)

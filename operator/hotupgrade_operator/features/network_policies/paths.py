@@ -11,7 +11,7 @@ from hotupgrade_operator.features.network_policies.connections import (
     Decisions,
     Endpoint,
 )
-from hotupgrade_operator.features.network_policies.types import Direction, Policy
+from hotupgrade_operator.features.network_policies.types import Direction, EgressRule, Policy
 
 DNS_PORT = 53
 # The port of the DNS Service, and those of its pods in OpenShift (5353) and Gardener (8053):
@@ -44,7 +44,8 @@ class NetworkView:
 
     `own` has the policies that the operator created for this HotUpgrade, and `policies` all others
     in the namespaces that a path touches. `pods` and `agent_ports` are by the pod's name. The
-    artifact comes from `host`, whose endpoint is `source`. `dns` has the cluster's DNS pods.
+    artifact comes from `host`, whose endpoint is `source`. Behind a Service, that listens on
+    `source_port`. `to_source` would allow that connection. `dns` has the cluster's DNS pods.
     """
 
     policies: tuple[Policy, ...] = ()
@@ -54,6 +55,8 @@ class NetworkView:
     agent_ports: Mapping[str, int] = field(default_factory=dict)
     host: Host | None = None
     source: Endpoint = UNKNOWN
+    source_port: int = 0
+    to_source: EgressRule | None = None
     dns: tuple[Endpoint, ...] = ()
 
     def agent_path(self, pod: str) -> Path:
@@ -65,8 +68,8 @@ class NetworkView:
         """Returns () if there is nothing to fetch."""
         if self.host is None:
             return ()
-        end = self.pods[pod]
-        source = Path(f"pod to {self.host} (TCP)", (Connection(end, self.source, self.host.port),))
+        end, port = self.pods[pod], self.source_port or self.host.port
+        source = Path(f"pod to {self.host} (TCP)", (Connection(end, self.source, port),))
         if self.host.address:
             return (source,)  # an address needs no DNS
         servers = tuple(

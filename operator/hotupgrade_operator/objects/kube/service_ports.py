@@ -6,6 +6,7 @@ import msgspec
 
 from hotupgrade_api.resource import LABEL_REVISION
 from hotupgrade_api.stop_first import ServicePorts
+from hotupgrade_operator.objects.kube.resource import Metadata
 
 
 class _Port(msgspec.Struct, frozen=True, rename="camel"):
@@ -22,6 +23,7 @@ class _Spec(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class Service(msgspec.Struct, frozen=True):
+    metadata: Metadata = Metadata()
     spec: _Spec = _Spec()
 
 

@@ -6,10 +6,12 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+import msgspec
 import pytest
 from kubernetes.aio import client
 
 from hotupgrade_api.agent_messages import ReachRequest
+from hotupgrade_api.artifact import HttpSource, Source
 from hotupgrade_api.network_policy import EgressPort, EgressRule, NetworkPolicy, NetworkPolicyMode
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_demo.api_server import ApiServer
@@ -18,6 +20,7 @@ from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.features.network_policies.controller import NetworkPolicyController
 from hotupgrade_operator.features.network_policies.own_policies import MANAGED_BY, MANAGER
 from hotupgrade_operator.features.plan import make_plan
+from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.release.model.actions import StartUpgrade
 from hotupgrade_operator.release.model.observation import UNREAD, Observation
 from hotupgrade_operator.release.rollout.action_stages import ActionStages
@@ -43,7 +46,7 @@ class Agents:
     asked: list[str] = field(default_factory=list)
 
     async def reach(self, address: str, request: ReachRequest) -> str | None:
-        assert request.artifact == world.GOOD
+        assert request.artifact.sha256 == world.GOOD.sha256
         self.asked.append(address)
         return self.answer
 
@@ -162,6 +165,58 @@ async def test_paths_are_opened_without_a_right_in_other_namespaces() -> None:
         observed = seen(MANAGE)
         assert starts(await there.network.prepare(find_wanted(observed, world.NOW), made(observed)))
         assert (there.ours(), trouble.forbidden) == (["Egress", "Ingress"], set())
+
+
+TOOLS = {"kubernetes.io/metadata.name": "tools"}
+FILES = {
+    "podSelector": {"matchLabels": {"app": "files"}},
+    "namespaceSelector": {"matchLabels": TOOLS},
+}
+
+
+@pytest.mark.parametrize(
+    ("host", "peer", "port"),
+    [
+        ("files.tools", FILES, "http"),
+        ("files.tools.svc.cluster.local", FILES, "http"),
+        ("files-0.files.tools.svc", FILES, "http"),
+        ("10.96.0.7", FILES, "http"),
+        ("10.0.3.3:8080", FILES, 8080),
+        ("192.0.2.7:8000", {"ipBlock": {"cidr": "192.0.2.7/32"}}, 8000),
+        ("[2001:db8::7]", {"ipBlock": {"cidr": "2001:db8::7/128"}}, 80),
+        ("files", None, 0),  # in another namespace than the pods
+        ("files.example.com", None, 0),
+    ],
+)
+async def test_way_to_the_file_server_is_opened_from_its_url_alone(
+    host: str, peer: Object | None, port: int | str
+) -> None:
+    async with cluster(answer=None) as there:  # so the policies alone decide
+        await there.deny("Egress")
+        await there.put("namespaces", "", "tools", metadata={"labels": TOOLS})
+        ports = [{"port": 80, "targetPort": "http"}]
+        service = {"clusterIP": "10.96.0.7", "selector": {"app": "files"}, "ports": ports}
+        await there.put("services", "tools", "files", spec=service)
+        await there.put(
+            "pods",
+            "tools",
+            "files-0",
+            metadata={"labels": {"app": "files"}},
+            spec={
+                "containers": [{"name": "a", "ports": [{"name": "http", "containerPort": 8080}]}]
+            },
+            status={"podIP": "10.0.3.3", "phase": "Running"},
+        )
+        source = Source(http=HttpSource(url=f"http://{host}/web"))
+        artifact = msgspec.structs.replace(world.GOOD, source=source)
+        asked = world.spec(artifact, network_policy=NetworkPolicy(mode=NetworkPolicyMode.MANAGE))
+        observed = replace(seen(MANAGE), spec=asked)
+        found = await there.network.prepare(find_wanted(observed, world.NOW), made(observed))
+        policies = there.server.all("networkpolicies")
+    rules = [rule for each in policies for rule in each["spec"].get("egress", ()) if "to" in rule]
+    assert rules == ([{"to": [peer], "ports": [{"port": port}]}] if peer else [])
+    assert found.network is not None
+    assert (found.network.reason, starts(found)) == ("Managed" if peer else "PathShut", bool(peer))
 
 
 async def test_upgrade_waits_until_the_pod_reaches_the_host() -> None:
