@@ -31,6 +31,9 @@ def number(variable: str, default: float) -> int:
 def chosen() -> dict[str, Story | Between]:
     if texts := os.environ.get("STORY"):
         stories = [parse(text) for text in texts.split("|")] * number("COUNT", 1)
+        for story in stories:
+            if isinstance(story, Story) and story.needs_simulation:
+                pytest.fail(f"cannot play {str(story)!r} on a cluster: use `make simulate`")
         return {f"story-{place}": story for place, story in enumerate(stories, 1)}
     first = number("FIRST", random.randrange(10**8))
     count = number("COUNT", 100)

@@ -4,9 +4,11 @@ import gc
 import hashlib
 import os
 import random
+import re
 import sys
 import time
 from collections import Counter
+from itertools import islice
 from multiprocessing import get_context
 from pathlib import Path
 
@@ -15,6 +17,7 @@ from tests.stories.judge import Verdict
 from tests.stories.story import Story, story_of
 
 LOGS = Path(__file__).parents[2] / "build/simulation"
+MOST_SEEDS = 200_000  # in which it looks for the words of WITH
 
 
 def number(variable, default):
@@ -28,8 +31,18 @@ def chosen():
             stories = [killed for story in stories for killed in at_each_write(story)]
         return {f"story-{place}": story for place, story in enumerate(stories, 1)}
     first = number("FIRST", random.randrange(10**8))
-    seeds = os.environ.get("SEEDS", "").split() or range(first, first + number("COUNT", 1000))
+    seeds = os.environ.get("SEEDS", "").split() or _seeds(first, number("COUNT", 1000))
     return {f"seed-{seed}": story_of(int(seed)) for seed in seeds}
+
+
+def _seeds(first, count):
+    if not (words := set(os.environ.get("WITH", "").split())):
+        return range(first, first + count)
+    every = range(first, first + MOST_SEEDS)
+    fitting = (seed for seed in every if words <= set(re.split("[ :;]", str(story_of(seed)))))
+    if not (seeds := list(islice(fitting, count))):
+        raise ValueError(f"WITH is {os.environ['WITH']!r}: must be words that one story can have")
+    return seeds
 
 
 def play(named):

@@ -65,15 +65,20 @@ class SimulatedLoop(asyncio.SelectorEventLoop):
 
     async def sock_connect(self, sock, address):
         """The socket stays unconnected, so nothing leaves this process."""
+        self._peers[sock] = await self._reach(address)
+
+    async def create_connection(self, protocol_factory, host=None, port=None, *, sock=None, **_):
+        if sock:
+            sock.close()
+        server = self._peers.pop(sock) if sock else await self._reach((host, port))
+        protocol = protocol_factory()
+        return server(protocol), protocol
+
+    async def _reach(self, address):
         await asyncio.sleep(0.002)
         if address not in self.servers:
             raise ConnectionRefusedError(f"Connect call failed {address}")
-        self._peers[sock] = self.servers[address]
-
-    async def create_connection(self, protocol_factory, *, sock, **_):
-        sock.close()
-        protocol = protocol_factory()
-        return self._peers.pop(sock)(protocol), protocol
+        return self.servers[address]
 
 
 class Program:

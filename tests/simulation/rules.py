@@ -9,7 +9,7 @@ from hotupgrade_operator.objects.records.injection_record import record_of
 from tests.e2e.ledger import NAME
 from tests.simulation.kubernetes.admission import CONTROLLER, OPERATOR, WORKLOADS
 from tests.simulation.kubernetes.api_server import is_ready, is_terminating, rolling_limits
-from tests.stories.judge import Answer, Rule
+from tests.stories.judge import Rule
 
 # For so long, nobody can know that a pod is lost or wanted: three readiness probes, and a watch.
 UNKNOWN_SECONDS = 20
@@ -41,9 +41,9 @@ class Rules:
 
     def note_stop(self, sandbox):
         """A pod that serves is stopped for a release."""
-        if (workload := self._workload(sandbox.namespace)) is None:
+        if (workload := self.workload(sandbox.namespace)) is None:
             return
-        others = [each for each in self._serving(sandbox.namespace) if each is not sandbox]
+        others = [each for each in self.serving(sandbox.namespace) if each is not sandbox]
         unknown = sum(at > clock.monotonic() - UNKNOWN_SECONDS for at in self._losses)
         wanted, spare = self._limits(workload)
         spare = spare or self._is_stop_allowed(sandbox.namespace)
@@ -58,9 +58,7 @@ class Rules:
 
     def _changed(self, change, user):
         before, after = change.before, change.object
-        if change.plural == "hotupgrades" and user == OPERATOR:
-            self._check_status(after)
-        elif change.plural in WORKLOADS:
+        if change.plural in WORKLOADS:
             for _ in range(self._limits(after)[0] - (self._limits(before)[0] if before else 0)):
                 self.note_loss()
             if before and self._limits(before)[0] < self._limits(after)[0]:
@@ -83,7 +81,7 @@ class Rules:
         if not any(each.is_ready for each in sandbox.serving()):
             return
         ordinal = meta["labels"].get("apps.kubernetes.io/pod-index")
-        workload = self._workload(sandbox.namespace)
+        workload = self.workload(sandbox.namespace)
         is_extra = workload and ordinal and int(ordinal) >= self._smallest_size(workload)
         is_rollout = user == CONTROLLER and "controller-revision-hash" in meta["labels"]
         update = (workload or {}).get("status", {}).get("updateRevision", "")
@@ -109,34 +107,12 @@ class Rules:
         was_unready = not is_ready(pod) or ready_for < LATE_WATCH_SECONDS
         return (by_container or by_kubelet) and was_unready
 
-    def _check_status(self, found):
-        """Ready must be true for the generations that it names."""
-        meta, status = found["metadata"], found.get("status", {})
-        ready = next((each for each in status.get("conditions", ()) if each["type"] == "Ready"), {})
-        workload = self._workload(meta["namespace"])
-        if (ready.get("status"), ready.get("observedGeneration")) != ("True", meta["generation"]):
-            return
-        named = found["spec"]["artifact"]["source"]["oci"].get("ref")
-        is_current = (
-            workload and status.get("workloadGeneration") == workload["metadata"]["generation"]
-        )
-        if not (workload and (named or is_current)):
-            return
-        (app,) = workload["spec"]["template"]["spec"]["containers"]
-        version = int(self._world.registry.find(named or app["image"]).program.split()[0])
-        env = {each["name"]: each["value"] for each in app.get("env", ())}
-        wanted = Answer(version, int(env.get("SETTING", 0)))
-        for sandbox in self._serving(meta["namespace"]):
-            for answer in (each.answer for each in sandbox.serving() if is_ready(sandbox.pod)):
-                if answer.version != version or (is_current and answer != wanted):
-                    self.report(Rule.TRUE_STATUS, f"{sandbox.name} serves {answer}, not {wanted}")
-
-    def _serving(self, namespace):
+    def serving(self, namespace):
         every = (worker.sandbox for worker in self._world.kubelet.workers.values())
         present = (s for s in every if s.namespace == namespace and not is_terminating(s.pod))
         return [each for each in present if any(ledger.is_ready for ledger in each.serving())]
 
-    def _workload(self, namespace):
+    def workload(self, namespace):
         every = (self._world.server.get(plural, namespace, NAME) for plural in WORKLOADS)
         return next(filter(None, every), None)
 

@@ -13,7 +13,7 @@ class Delay(Enum):
     CONTROLLER = (0.005, 0.05)  # from a change until a controller has read it
     SANDBOX = (0.3, 1.0)
     CONTAINER = (0.1, 0.4)  # its start
-    PULL = (0.1, 0.8)
+    PULL = (0.1, 0.8)  # also a download from the release server
     RELIST = (0.0, 1.0)  # until the kubelet notices that a container has started or ended
     TOOL = (0.02, 0.2)  # a command of the launcher that copies or checks files
     AGENT_START = (0.6, 2.0)

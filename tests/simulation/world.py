@@ -32,9 +32,11 @@ from tests.simulation.kubernetes.sets import DaemonSetController, StatefulSetCon
 from tests.simulation.mishaps import Mishaps
 from tests.simulation.operator import Operator
 from tests.simulation.pod.ledger import Registry, Volume
+from tests.simulation.release_server import ReleaseServer
 from tests.simulation.rules import Rules
 from tests.simulation.timeline import describe
 from tests.simulation.timing import Delay, Timing
+from tests.simulation.version_rules import VersionRules
 from tests.stories.judge import Data
 from tests.stories.story import Kind
 
@@ -58,6 +60,7 @@ class World:
     def __init__(self, loop, root, story):
         self.loop, self.root, self.timing = loop, root, Timing(story.timing)
         self.registry, self.volumes = Registry(), defaultdict(Volume)
+        self.source = ReleaseServer(self)
         self.kubelet_kills, self.notes, self._sites = [], [], 0
         self.run(self._start(story))
 
@@ -66,7 +69,7 @@ class World:
         self.server = ApiServer(self.timing)
         self.server.subscribers.append(self._describe)
         self.rules, self.mishaps = Rules(self), Mishaps(self)
-        self.image_rules = ImageRules(self, story)
+        self.image_rules, self.version_rules = ImageRules(self, story), VersionRules(self, story)
         self.kubelet, self.operator = Kubelet(self), Operator(self)
         for controller in CONTROLLERS[shape.kind]:
             controller(self.server)
@@ -99,6 +102,9 @@ class World:
 
     def image(self, shape, version, flaw):
         return self.registry.push(version, flaw, shape.traits)
+
+    def renamed(self, image, event):
+        return self.registry.rename(image, event)
 
     def pods_of(self, shape):
         return shape.pods

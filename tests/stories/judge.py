@@ -5,14 +5,31 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import NamedTuple
 
-from tests.stories.story import App, Event, Flaw, Kind, Mishap, Scope, Shape, Story, Trait
+from tests.stories.story import (
+    RENAME_IMAGE,
+    SOURCE_FAILS,
+    App,
+    Event,
+    Flaw,
+    Kind,
+    Mishap,
+    Scope,
+    Shape,
+    Story,
+    Trait,
+)
 
 # A ReplicaSet does not wait until the pod that these events remove has ended.
-REMOVE_A_POD = frozenset({Event.EVICT, Event.SCALE_TO_ZERO})
+REMOVE_A_POD = frozenset({Event.EVICT, Event.DRAIN, Event.SCALE_TO_ZERO})
 # These change neither the number of pods nor their health.
-HARMLESS = frozenset({Event.EDIT, Event.RELEASE, Event.UNDO, Event.KILL_OPERATOR})
+HARMLESS = frozenset(
+    {Event.EDIT, Event.RELEASE, Event.UNDO, Event.KILL_OPERATOR, Event.STALE_DIGEST}
+    | {Event.CONFIGURE, Event.OTHER_IMAGE, *RENAME_IMAGE}
+)
 # With these, a good version needs no new pod.
-KEEP_PODS = frozenset({Event.RELEASE, Event.UNDO, Event.KILL_AGENT, Event.SCALE_UP})
+KEEP_PODS = frozenset(
+    {Event.RELEASE, Event.UNDO, Event.KILL_AGENT, Event.SCALE_UP, Event.STALE_DIGEST, *SOURCE_FAILS}
+)
 
 
 class Rule(StrEnum):
@@ -22,10 +39,14 @@ class Rule(StrEnum):
     ENDS_WELL = "it does not end well"
     TRUE_EXIT_STATUS = "the exit status is wrong"
     KEEPS_PODS = "a pod is replaced without a cause"
-    # Only the simulation sees these: tests/simulation/rules.py.
+    NEEDS_NO_SOURCE = "a new pod waits for a file that another pod has"
+    SHOWS_SOURCE = "no condition says why a new pod cannot fetch its file"
+    # Only the simulation sees these: tests/simulation/README.md.
     FEW_DOWN = "more pods are down than the workload allows"
     PROVEN = "users reach an unproven version"
     TRUE_STATUS = "the status reports a success that is not true"
+    TRUE_NAME = "the status names a version that does not run"
+    PLAIN_START = "a new pod starts another version than a plain pod would"
     TRUE_HISTORY = "the history says Hot although no pod has stayed"
     CLEAN_UNDO = "an undo leaves a pod in CrashLoopBackOff"
     RESTS = "it does not come to rest"
@@ -175,6 +196,8 @@ def data_faults(
 def _may_replace_pods(story: Story) -> bool:
     shape = story.shape
     migrates = shape.app is App.MIGRATION
+    if Trait.FALLBACK in shape.traits:
+        return True
     if migrates and shape.scope is Scope.PATH:  # a reboot could leave its data to the old version
         return True
     if migrates and Trait.REPOSITORIES in shape.traits:  # the chart's policies forbid the init run

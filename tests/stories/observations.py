@@ -25,9 +25,24 @@ def conditions(site: Site) -> dict[str, bool]:
     }
 
 
-def ready_message(site: Site) -> str:
+def ready_condition(site: Site) -> Object:
     every = status_of(site).get("conditions", ())
-    return next((each["message"] for each in every if each["type"] == "Ready"), "")
+    return next((each for each in every if each["type"] == "Ready"), {})
+
+
+def ready_message(site: Site) -> str:
+    return str(ready_condition(site).get("message", ""))
+
+
+def messages(site: Site) -> str:
+    """Of all conditions."""
+    return "\n".join(each.get("message", "") for each in status_of(site).get("conditions", ()))
+
+
+def has_started(pod: Object) -> bool:
+    """Whether the app's container has ever run."""
+    every = pod.get("status", {}).get("containerStatuses", ())
+    return any(each["name"] == NAME and each.get("containerID") for each in every)
 
 
 def backs_off(pod: Object) -> str:

@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TypeVar
 
+from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
 from hotupgrade_api.resource import ANNOTATION_REQUEST, LABEL_HELD
@@ -14,7 +15,7 @@ from hotupgrade_operator.release.rollout.rejection import TURNED_UNREADY
 from hotupgrade_operator.release.status.failure import NONE_LEFT
 from tests.cluster.api import ApiUnreachable
 from tests.e2e.cluster import WAIT_SECONDS, Object
-from tests.e2e.ledger import MIGRATION, NAME, container_change, hot_upgrade, workload
+from tests.e2e.ledger import MIGRATION, NAME, container_change, workload
 from tests.e2e.pod import Pod
 from tests.stories.judge import (
     Answer,
@@ -25,19 +26,35 @@ from tests.stories.judge import (
     Goal,
     Observed,
     Rollback,
+    Rule,
     faults,
 )
+from tests.stories.named import NamedVersion
 from tests.stories.observations import (
     backs_off,
     conditions,
+    has_started,
+    messages,
     pod_uids,
+    ready_condition,
     ready_message,
     running_containers,
     status_of,
 )
 from tests.stories.restore import has_failed_to_boot, restore, unprepared_pods
 from tests.stories.stage import Site, Stage
-from tests.stories.story import Event, Flaw, Kind, Mishap, Moment, Release, Story, Trait
+from tests.stories.story import (
+    OF_NAMED,
+    RENAME_IMAGE,
+    Event,
+    Flaw,
+    Kind,
+    Mishap,
+    Moment,
+    Release,
+    Story,
+    Trait,
+)
 
 T = TypeVar("T")
 
@@ -55,6 +72,13 @@ LAST_CHECK_SECONDS = 20
 KUBELET_START_SECONDS = 20  # within this time, a new kubelet may report a ready pod as unready
 OPERATOR_START_SECONDS = 25  # from its kill until a replica leads again
 VERY_SLOW_SECONDS = 140  # two starts
+OUTAGE_SECONDS = 90  # of the release server; longer than an agent tries
+DELETED_SECONDS = 20  # until a person notices that a release lacks its HotUpgrade
+SOURCE_ANSWERS = {
+    Event.SOURCE_DOWN: "503",
+    Event.SOURCE_MOVES: "404",
+    Event.SOURCE_CHANGES: "sha256",
+}
 NO_HELP = "pods were replaced once, and that did not help"
 
 
@@ -77,6 +101,11 @@ class Player:
         self._kind = story.shape.kind.lower()
         self._enabled = enabled  # the workload has a HotUpgrade now
         self._names_versions = enabled and Trait.NAMED in story.shape.traits
+        self._named = NamedVersion(stage, story.shape)
+        self._is_applied = False  # a named version is on its way
+        self._source_faults: list[Event] = []  # that nobody has mended yet
+        self._kept_for_image = 0  # a version
+        self._found: Faults = {}
         self.goal = Goal(Answer(1), stage.pods_of(story.shape))
         self._newest = self._arrived = 1  # versions
         self._arrived_flaw = self._image_flaw = Flaw.GOOD
@@ -114,7 +143,7 @@ class Player:
             self._add_site()
         self._add_neighbours()
         if self._enabled:
-            self.site.create(hot_upgrade(shape))
+            self.site.create(self._named.manifest())
             self._until("the operator answers", lambda: conditions(self.site))
         self.site.create(workload(shape, self._stage.image(shape, 1, Flaw.GOOD), self._enabled))
 
@@ -151,7 +180,7 @@ class Player:
     def faults(self, error: str = "", replaced: int = 0) -> Faults:
         data = tuple(each.data() for each in self._sites)
         observed = Observed(data, tuple(self._checks), error, replaced, self._rollbacks)
-        return faults(self._story, observed)
+        return faults(self._story, observed) | self._found
 
     def _add_site(self) -> None:
         self._sites.append(self._stage.new_site(self._shape))
@@ -171,10 +200,15 @@ class Player:
         earlier = self._read_history()
         if Event.RELEASE in release.events:  # a push would miss the moment
             self._stage.image(self._shape, self._newest + 2, Flaw.GOOD)
+        if Event.OTHER_IMAGE in release.events and release.moment is Moment.SET:
+            self._kept_for_image = self._newest = self._newest + 1
         self._set_image(release.flaw)
+        if Event.CONFIGURE in release.events and release.moment is Moment.BEFORE:
+            self.goal = replace(self.goal, flaw=Flaw.GOOD)
         if release.moment not in (Moment.BEFORE, Moment.DONE):
             self._await(release.moment, earlier)
             self._cause_events(release)
+        self._mend()
         events = frozenset() if release.moment is Moment.DONE else release.events
         if self.goal.flaw.needs_fix:
             self._await(Moment.FAILED, earlier)
@@ -185,24 +219,98 @@ class Player:
         self._await_end(events)
         if release.moment is Moment.DONE and not self.faults():
             self._cause_events(release)
+            self._mend()
             self._await_end(release.events)
         if self.goal.is_met(self.site.answers()):
             self._arrived, self._arrived_flaw = self.goal.answer.version, self._image_flaw
 
     # What a user does.
 
-    def _set_image(self, flaw: Flaw, version: int = 0) -> None:
+    def _set_image(self, flaw: Flaw, version: int = 0, *, forgets_digest: bool = False) -> None:
         """version: of an earlier image; by default a new one."""
         self._newest += not version
         answer = self.goal.answer._replace(version=version or self._newest)
         image, self._image_flaw = self._stage.image(self._shape, answer.version, flaw), flaw
         if self._names_versions:
-            self.site.patch("hotupgrade", {"spec": hot_upgrade(self._shape, image)["spec"]})
+            self._named.name(answer.version, flaw, forgets_digest=forgets_digest)
+            self._apply()
         else:
             self.site.patch(self._kind, container_change(self._shape, image=image))
         is_fixed = bool(version) and flaw is Flaw.UNCONFIGURED
         self.goal = replace(self.goal, answer=answer, flaw=Flaw.GOOD if is_fixed else flaw)
         self._note(f"set image v{answer.version}, {flaw}")
+
+    def _apply(self) -> None:
+        """Creates the HotUpgrade again if it was deleted."""
+        if self._enabled:
+            self.site.patch("hotupgrade", {"spec": self._named.manifest()["spec"]})
+        else:
+            self.site.create(self._named.manifest())
+        self._enabled = self._is_applied = True
+
+    def _set_other_image(self) -> None:
+        """It supersedes the named version, unless it comes in one apply with that."""
+        version, self._kept_for_image = self._kept_for_image, 0
+        if not version:
+            version = self._newest = self._newest + 1
+            answer = self.goal.answer._replace(version=version)
+            self.goal = replace(self.goal, answer=answer, flaw=Flaw.GOOD)
+            self._named.version, self._image_flaw = 0, Flaw.GOOD
+        elif not self._names_versions:
+            return
+        image = self._stage.image(self._shape, version, Flaw.GOOD)
+        self.site.patch(self._kind, container_change(self._shape, image=image))
+
+    def _rename_image(self, event: Event) -> None:
+        (found,) = self.site.list(self._kind)
+        (app,) = found["spec"]["template"]["spec"]["containers"]
+        image = self._stage.renamed(app["image"], event)
+        self.site.patch(self._kind, container_change(self._shape, image=image))
+
+    def _configure(self) -> None:
+        """For the version that is set, or else for the next one."""
+        is_set = self.goal.flaw is Flaw.UNCONFIGURED
+        self._edit(f"KEY_{self.goal.answer.version if is_set else self._newest + 1}")
+        self.goal = replace(self.goal, flaw=Flaw.GOOD)
+
+    def _mend(self) -> None:
+        """After a while, a person corrects what keeps a named version from the pods."""
+        named = self._named
+        if named.has_wrong_digest and self._enabled:
+            check = self._check(OUTAGE_SECONDS)
+            self._checks.append(replace(check, goal=replace(self.goal, flaw=Flaw.BROKEN)))
+        if self._source_faults:
+            self._outlast_source()
+        if self._is_applied and not self._enabled:
+            self._stage.sleep(DELETED_SECONDS)
+        is_missing = self._is_applied and not self._enabled
+        if named.version and (is_missing or named.has_wrong_digest or named.has_wrong_url):
+            self._note("a person applies the right HotUpgrade")
+            named.correct()
+            self._apply()
+
+    def _outlast_source(self) -> None:
+        """Without a HotUpgrade, nothing reports, and nothing passes a file from pod to pod."""
+
+        def waiting() -> set[str]:
+            pods = (pod for pod in self.site.list("pod") if not has_started(pod))
+            return {pod["metadata"]["uid"] for pod in pods} & pod_uids(self.site)
+
+        if not self._wait(self._final_answers, OUTAGE_SECONDS / 2):
+            stuck, has_file = waiting(), self.goal.answer in self.site.answers()
+            self._wait(self._final_answers, OUTAGE_SECONDS / 2)
+            if stuck & waiting() and self._enabled:
+                self._check_waiting_pod(has_file and not self._is_applied)
+        self._note("the release server answers again")
+        self._stage.source.recover()
+        self._source_faults.clear()
+
+    def _check_waiting_pod(self, has_file: bool) -> None:
+        seen = f"pods serve {list(self.site.answers())}; {ready_message(self.site)}"
+        if has_file:
+            self._found[Rule.NEEDS_NO_SOURCE] = seen
+        if not any(SOURCE_ANSWERS[each] in messages(self.site) for each in self._source_faults):
+            self._found[Rule.SHOWS_SOURCE] = seen
 
     def _undo(self) -> None:
         if self._arrived_flaw.recovers:  # it fails again in a new pod, and is then rolled back
@@ -315,7 +423,23 @@ class Player:
         for seconds, event in release.steps:
             self._stage.sleep(seconds)
             self._note(event)
-            self._cause(event)
+            (self._cause_for_named if event in OF_NAMED else self._cause)(event)
+
+    def _cause_for_named(self, event: Event) -> None:
+        if event is Event.DRAIN:
+            for pod in self.site.list("pod"):
+                self.site.evict(pod["metadata"]["name"])
+        elif event is Event.CONFIGURE:
+            self._configure()
+        elif event is Event.OTHER_IMAGE:
+            self._set_other_image()
+        elif event is Event.STALE_DIGEST:
+            self._set_image(Flaw.GOOD, forgets_digest=True)
+        elif event in RENAME_IMAGE:
+            self._rename_image(event)
+        elif self._names_versions and self._named.by_url:
+            self._stage.source.fail(event)
+            self._source_faults.append(event)
 
     def _cause(self, event: Event) -> None:
         pods = self.goal.pods
@@ -323,7 +447,7 @@ class Player:
             case Event.KILL_KUBELET:
                 self._stage.kubelet_kills.append(self._stage.now())
                 self._stage.kill_kubelet()
-            case Event.KILL_OPERATOR if self._enabled:
+            case Event.KILL_OPERATOR if self._enabled or self._names_versions:
                 self._stage.kill_operator()
             case Event.SCALE_UP:
                 self._scale(pods + 1)
@@ -403,6 +527,10 @@ class Player:
             self._note("a person asks to retry after the kubelet's restart")
             self._retry(f"retry/kubelet-{len(self._checks)}")
             deadline = now() + self._patience()
+        if first.exit_status and Event.SOURCE_DOWN in events and self._was_not_fetched():
+            self._note("a person asks to retry after the outage")
+            self._retry(f"retry/source-{len(self._checks)}")
+            deadline = now() + self._patience()
         if first.exit_status and NO_HELP in ready_message(self.site):
             self._replace_pods_without_agent()
             deadline = now() + self._patience()
@@ -417,6 +545,7 @@ class Player:
             last = self._last_check()
         self._checks.append(replace(last, is_final=True))
         self.goal = self.goal.after(last.answers)
+        self._is_applied &= not self.goal.is_met(last.answers)
 
     def _last_check(self) -> Check:
         """A restarted kubelet may report a pod as unready just after it had its final state."""
@@ -434,6 +563,9 @@ class Player:
         """Up to Kubernetes 1.34, a kubelet that starts reports every pod as unready. Nothing tells
         that from a failed probe, so a version without data is rolled back in its window."""
         return not self._shape.has_data and TURNED_UNREADY in ready_message(self.site)
+
+    def _was_not_fetched(self) -> bool:
+        return ready_condition(self.site).get("reason") == FailureReason.FETCH_FAILED
 
     def _has_lost_halted_pod(self, deadline: float) -> bool:
         """A halt cannot end by itself if a scale-down removes the only pod with its version."""

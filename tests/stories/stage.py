@@ -1,11 +1,11 @@
 """What a player needs of a cluster. cluster_stage.py has the real one, tests/simulation a model."""
 
 from collections.abc import Collection
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from tests.e2e.cluster import Object
 from tests.stories.judge import Answers, Data, Entry
-from tests.stories.story import Flaw, Shape
+from tests.stories.story import Event, Flaw, Shape
 
 
 class Site(Protocol):
@@ -58,12 +58,30 @@ class Site(Protocol):
         """Deletes it."""
 
 
+class File(NamedTuple):
+    url: str
+    sha256: str
+
+
+class Source(Protocol):
+    """The server that has each version's program. Only the simulation has one."""
+
+    def publish(self, version: int, flaw: Flaw) -> File:
+        """The URL stays the same until the files move or change."""
+
+    def fail(self, event: Event) -> None: ...
+
+    def recover(self) -> None:
+        """It answers again. Earlier URLs stay wrong."""
+
+
 class Stage(Protocol):
     """patience: the seconds in which a release must arrive. kubelet_kills: when any story has
     killed the kubelet, which all of them share."""
 
     patience: float
     kubelet_kills: list[float]
+    source: Source
 
     def now(self) -> float:
         """In Unix seconds."""
@@ -71,6 +89,9 @@ class Stage(Protocol):
     def sleep(self, seconds: float) -> None: ...
 
     def image(self, shape: Shape, version: int, flaw: Flaw) -> str: ...
+
+    def renamed(self, image: str, event: Event) -> str:
+        """Another name for an image with the same program. Only the simulation has one."""
 
     def pods_of(self, shape: Shape) -> int:
         """A DaemonSet has one for each node."""

@@ -35,6 +35,8 @@ class Trait(StrEnum):
     STEPS = "steps"
     RESTARTS = "restarts"  # an edit of a variable goes hot
     NAMED = "named"  # the HotUpgrade names each version, and the workload keeps its image
+    URL = "url"  # it names a file on a server, and no image
+    FALLBACK = "fallback"  # each named version requires a rolling update
     STOP_FIRST = "stop-first"  # although it has no data
     DIGESTS = "digests"  # the images differ in their digest
     REPOSITORIES = "repositories"  # the images differ only in their repository
@@ -101,6 +103,25 @@ class Event(StrEnum):
     UNDO = "undo"  # back to the last image that has arrived
     RESTORE = "restore"
     DELETE_HOTUPGRADE = "delete-hotupgrade"
+    DRAIN = "drain"  # all pods are deleted
+    CONFIGURE = "configure"  # the variable that an unconfigured version needs, in the same apply
+    OTHER_IMAGE = "other-image"  # with another program; at the moment `set`, in the same apply
+    PIN_IMAGE = "pin-image"
+    MIRROR_IMAGE = "mirror-image"
+    PATCH_IMAGE = "patch-image"  # other files, and the same program
+    STALE_DIGEST = "stale-digest"  # a release that keeps the sha256 of the one before
+    SOURCE_DOWN = "source-down"
+    SOURCE_MOVES = "source-moves"  # each URL so far gets 404
+    SOURCE_CHANGES = "source-changes"  # each URL so far gets another file
+
+
+RENAME_IMAGE = (Event.PIN_IMAGE, Event.MIRROR_IMAGE, Event.PATCH_IMAGE)
+SOURCE_FAILS = (Event.SOURCE_DOWN, Event.SOURCE_MOVES, Event.SOURCE_CHANGES)
+# These are drawn only for a HotUpgrade that names its versions.
+OF_NAMED = (
+    *(Event.DRAIN, Event.CONFIGURE, Event.OTHER_IMAGE, Event.STALE_DIGEST),
+    *(*RENAME_IMAGE, *SOURCE_FAILS),
+)
 
 
 @dataclass(frozen=True)
@@ -197,6 +218,11 @@ class Story:
         return self.shape.pods + added + surges
 
     @property
+    def needs_simulation(self) -> bool:
+        """The real cluster has no release server for the ledger, and no other names of images."""
+        return Trait.URL in self.shape.traits or bool(self.events & {*RENAME_IMAGE})
+
+    @property
     def disturbs_others(self) -> bool:
         return bool(self.events & {Event.KILL_KUBELET, Event.KILL_OPERATOR})
 
@@ -228,6 +254,54 @@ def _with_rare_parts(dice: random.Random, story: Story) -> Story:
     return story
 
 
+def simulated_story_of(seed: int) -> Story:
+    """The story of that seed. If it names its versions, most have what only their users do."""
+    story, dice = story_of(seed), random.Random(f"named {seed}")
+    if Trait.NAMED not in story.shape.traits or dice.random() < 1 / 8:
+        return story
+    odds = {Trait.URL: 3 / 4, Trait.FALLBACK: 1 / 4}
+    traits = (trait for trait, chance in odds.items() if dice.random() < chance)
+    shape = replace(story.shape, traits=(*story.shape.traits, *traits))
+    # Most faults need a version that has been named before.
+    first = (Release(Flaw.GOOD),) * (len(story.releases) == 1 and dice.random() < 1 / 2)
+    releases = (_named_release(dice, shape, each) for each in story.releases)
+    return replace(story, shape=shape, releases=(*first, *releases))
+
+
+def _named_release(dice: random.Random, shape: Shape, release: Release) -> Release:
+    if dice.random() < 1 / 5:
+        return _one_apply(dice)
+    moment = draw(dice, {release.moment: 2, Moment.DONE: 1})
+    by_url, events = Trait.URL in shape.traits, _events(shape, moment)
+    new_pods = {each: events[each] for each in (Event.EVICT, Event.SCALE_UP, Event.SCALE_TO_ZERO)}
+    new_pods[Event.DRAIN] = 1
+    if Trait.FALLBACK in shape.traits and dice.random() < 1 / 2:
+        return _stuck_rollout(dice, new_pods | {Event.DRAIN: 2, Event.UNDO: events[Event.UNDO]})
+    causes = dict.fromkeys((*RENAME_IMAGE, Event.DELETE_HOTUPGRADE, Event.DRAIN), 1)
+    causes |= dict.fromkeys((*SOURCE_FAILS, Event.STALE_DIGEST), 2 * by_url)
+    causes |= {Event.DELETE_HOTUPGRADE: 2, Event.OTHER_IMAGE: 2 * (moment is Moment.DONE)}
+    steps = [(_pause(dice), draw(dice, causes))]
+    if dice.random() < 2 / 3:
+        steps.append((_pause(dice), draw(dice, new_pods)))
+    for step in release.steps[: dice.randint(0, 2)]:
+        # Another image during a release could also be meant to come with its artifact.
+        steps.insert(dice.randint(steps[0][1] is Event.OTHER_IMAGE, len(steps)), step)
+    return Release(release.flaw, moment, tuple(steps))
+
+
+def _stuck_rollout(dice: random.Random, events: Mapping[Event, int]) -> Release:
+    steps = tuple((_pause(dice), draw(dice, events)) for _ in range(dice.randint(1, 2)))
+    return Release(draw(dice, {Flaw.BROKEN: 3, Flaw.UNCONFIGURED: 1}), Moment.FAILED, steps)
+
+
+def _one_apply(dice: random.Random) -> Release:
+    """It changes the pod template and the artifact, in either order."""
+    event = draw(dice, {Event.CONFIGURE: 6, Event.OTHER_IMAGE: 3} | dict.fromkeys(RENAME_IMAGE, 1))
+    flaw = Flaw.UNCONFIGURED if event is Event.CONFIGURE else Flaw.GOOD
+    moment = dice.choice((Moment.BEFORE, Moment.SET))
+    return Release(flaw, moment, ((dice.choice((0, 0.3, 1)), event),))
+
+
 def _shape(dice: random.Random) -> Shape:
     kind = draw(dice, {Kind.STATEFUL_SET: 6, Kind.DEPLOYMENT: 4, Kind.DAEMON_SET: 1})
     stateless, data = 5 if kind is Kind.DEPLOYMENT else 1, 4 * (kind is not Kind.DAEMON_SET)
@@ -255,10 +329,14 @@ def _release(dice: random.Random, shape: Shape) -> Release:
     flaw = draw(dice, flaws | {Flaw.VERY_SLOW: may_take_long, Flaw.HANGS_ONCE: may_take_long})
     moment = draw(dice, _moments(shape, flaw))
     steps = tuple(
-        (draw(dice, {0: 4, 0.3: 2, 0.6: 1, 1: 1, 2: 1, 4: 1}), draw(dice, _events(shape, moment)))
+        (_pause(dice), draw(dice, _events(shape, moment)))
         for _ in range(draw(dice, {0: 1, 1: 6, 2: 3, 3: 1}))
     )
     return Release(flaw, moment, steps) if steps else Release(flaw)
+
+
+def _pause(dice: random.Random) -> float:
+    return draw(dice, {0: 4, 0.3: 2, 0.6: 1, 1: 1, 2: 1, 4: 1})
 
 
 def _moments(shape: Shape, flaw: Flaw) -> dict[Moment, int]:
@@ -278,7 +356,7 @@ def _moments(shape: Shape, flaw: Flaw) -> dict[Moment, int]:
 
 def _events(shape: Shape, moment: Moment) -> dict[Event, int]:
     scales = shape.kind is not Kind.DAEMON_SET
-    return dict.fromkeys(Event, 1) | {
+    return {each: 1 for each in Event if each not in OF_NAMED} | {
         Event.KILL_TWIN: 2 * (shape.scope is Scope.IMAGE),
         Event.KILL_MIGRATION: 4 * (shape.app is App.MIGRATION and moment is Moment.STARTING),
         Event.EVICT: 2,

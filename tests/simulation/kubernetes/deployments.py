@@ -16,7 +16,7 @@ class DeploymentController(Controller):
     async def sync(self, found):
         every = await self.claim(found, "replicasets")
         every.sort(key=lambda each: (each["metadata"]["creationTimestamp"], _name(each)))
-        new = next((each for each in every if _template(each) == found["spec"]["template"]), None)
+        new = next((each for each in every if template_of(each) == found["spec"]["template"]), None)
         old = [each for each in every if each is not new]
         if new:
             new = await self._annotate(found, new, old)
@@ -164,7 +164,7 @@ def _revision(replica_set):
     return int(_notes(replica_set).get(REVISION, 0))
 
 
-def _template(replica_set):
+def template_of(replica_set):
     return merge(replica_set["spec"]["template"], {"metadata": {"labels": {HASH: None}}})
 
 

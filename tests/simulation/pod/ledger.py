@@ -1,14 +1,14 @@
 """The model of tests/e2e/ledger_server, its images and its volumes."""
 
 import hashlib
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 
 from hotupgrade_api import clock
 from tests.simulation.loop import later
 from tests.simulation.timing import Delay
 from tests.stories.judge import Answer, Entry
-from tests.stories.story import Flaw, Trait
+from tests.stories.story import Event, Flaw, Trait
 
 STEP_SECONDS = 0.7  # of a start, a migration and a stop
 START_SECONDS = {Flaw.SLOW: 6, Flaw.VERY_SLOW: 65}
@@ -31,14 +31,21 @@ FLAWS = {each.value: each for each in (*Flaw, *Defect)}
 
 @dataclass(frozen=True)
 class Image:
-    """repository: as the node reports it. program: the content of the ledger's file."""
+    """repository: as the node reports it. program: the content of the ledger's file.
+    patches: of its other files."""
 
     repository: str
     program: str
+    patches: str = ""
+
+    @property
+    def version(self):
+        return int(self.program.split()[0])
 
     @property
     def digest(self):
-        return f"sha256:{hashlib.sha256(f'image of {self.program}'.encode()).hexdigest()}"
+        content = f"image of {self.program}{self.patches}"
+        return f"sha256:{hashlib.sha256(content.encode()).hexdigest()}"
 
     @property
     def id(self):
@@ -62,15 +69,32 @@ class Registry:
         repository, tag = f"{REGISTRY}/team/ledger", f"{version}-{flaw}"
         if Trait.REPOSITORIES in traits:
             repository, tag = f"{REGISTRY}/{tag}/ledger", "1"
-        image = Image(repository, f"{version} {flaw}")
+        image = Image(repository, program_text(version, flaw))
         name = image.id if Trait.DIGESTS in traits else f"{repository}:{tag}"
         reported = Image(self.mirror or repository, image.program)
         self._images[name] = self._images[image.digest] = reported
         return name
 
+    def rename(self, name, event):
+        """Returns another name under which an image has the same program."""
+        image, (path, _, digest) = self.find(name), name.partition("@")
+        if event is Event.PIN_IMAGE:
+            return f"{path}@{image.digest}"
+        if event is Event.MIRROR_IMAGE:
+            name = f"mirror.{name}"
+        else:
+            image = replace(image, patches=f"{image.patches}+")
+            name = f"{path}@{image.digest}" if digest else f"{path}-patched"
+        self._images[name] = self._images[image.digest] = image
+        return name
+
     def find(self, name):
         """Beside a digest, the tag does not count."""
         return self._images[name.partition("@")[2] or name]
+
+
+def program_text(version, flaw):
+    return f"{version} {flaw}"
 
 
 @dataclass
@@ -95,6 +119,7 @@ class Ledger:
         self._step = float(env.get("STEP_SECONDS", STEP_SECONDS))
         self._ended, self._timers = ended, []
         self.sandbox.ledgers.append(self)
+        self.sandbox.world.version_rules.note_start(self)
         container.at_end.callback(self.kill)
         self._after(self.sandbox.world.timing.seconds(Delay.LISTEN), self._open)
 
@@ -152,6 +177,7 @@ class Ledger:
 
     def _serve(self):
         self._record("serves")
+        self.sandbox.world.version_rules.note_ready(self)
         self.is_ready = self.listens
 
     def _finish(self, action, exit_code):

@@ -210,7 +210,8 @@ def _image(revision, behaviour):
 
 def _world(root):
     """The pod has no cluster around it, so the rules about other pods and clients do not apply."""
-    notes = dict.fromkeys(("note_loss", "note_stop", "note_first_clients"), lambda *_: None)
+    names = ("note_loss", "note_stop", "note_first_clients", "note_start", "note_ready")
+    rules = SimpleNamespace(**dict.fromkeys(names, lambda *_: None))
     dice = SimpleNamespace(getrandbits=lambda _: 0)
     timing = SimpleNamespace(dice=dice, seconds=lambda _: OPEN_SECONDS, poll_seconds=0.6)
-    return SimpleNamespace(root=root, timing=timing, rules=SimpleNamespace(**notes))
+    return SimpleNamespace(root=root, timing=timing, rules=rules, version_rules=rules)

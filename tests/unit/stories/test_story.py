@@ -4,6 +4,7 @@ import pytest
 
 from tests.stories.story import (
     EXAMPLE,
+    OF_NAMED,
     App,
     Event,
     Flaw,
@@ -13,10 +14,11 @@ from tests.stories.story import (
     Scope,
     Story,
     Trait,
+    simulated_story_of,
     story_of,
 )
 
-STORIES = [story_of(seed) for seed in range(3000)]
+STORIES = [simulated_story_of(seed) for seed in range(6000)]
 RELEASES = [(story.shape, release) for story in STORIES for release in story.releases]
 
 
@@ -26,8 +28,8 @@ def test_printed_story_is_read_as_the_same_story():
 
 
 def test_seed_fixes_the_story_and_seeds_differ():
-    assert [story_of(seed) for seed in range(100)] == STORIES[:100]
-    assert len(set(STORIES)) > 2900
+    assert [simulated_story_of(seed) for seed in range(100)] == STORIES[:100]
+    assert len(set(STORIES)) > 5800
 
 
 def test_every_shape_and_flaw_is_drawn():
@@ -51,7 +53,20 @@ def test_quota_has_room_for_a_surge_and_each_scale_up():
     assert Story.parse(EXAMPLE).most_pods == 3
 
 
-@pytest.mark.parametrize("event", Event)
+def test_seed_has_the_same_story_on_a_cluster_unless_it_names_its_versions():
+    for seed, simulated in enumerate(STORIES[:1000]):
+        story = story_of(seed)
+        assert not story.needs_simulation
+        assert story == simulated or Trait.NAMED in story.shape.traits
+
+
+def test_what_only_users_of_named_versions_do_is_drawn_only_for_them():
+    assert {event for story in STORIES for event in story.events} == set(Event)
+    for story in STORIES:
+        assert Trait.NAMED in story.shape.traits or story.events.isdisjoint(OF_NAMED)
+
+
+@pytest.mark.parametrize("event", [each for each in Event if each not in OF_NAMED])
 def test_event_is_drawn_at_every_moment(event):
     moments = {release.moment for _, release in RELEASES if event in release.events}
     assert moments == ({Moment.STARTING} if event is Event.KILL_MIGRATION else set(Moment))

@@ -1,0 +1,127 @@
+"""The rules for which version runs: in the status, and in a new pod."""
+
+from dataclasses import dataclass
+
+from hotupgrade_api import clock
+from hotupgrade_operator.admission.injection.inject import is_injected
+from tests.e2e.ledger import NAME
+from tests.simulation.kubernetes.admission import CONTROLLER, OPERATOR, USER, WORKLOADS
+from tests.simulation.kubernetes.api_server import is_ready, owner_of
+from tests.simulation.kubernetes.deployments import template_of
+from tests.stories.judge import Answer, Rule
+from tests.stories.named import name_of
+
+ADMISSION_SECONDS = 1  # from the webhook's look at the status until the pod is stored
+
+
+@dataclass(frozen=True)
+class NewPod:
+    """oldest: the place in `asked` of the oldest version that it may start.
+    is_outgoing: its ReplicaSet does not have the Deployment's template."""
+
+    oldest: int
+    is_outgoing: bool
+
+
+class VersionRules:
+    def __init__(self, world, story):
+        self._world, self._server, self._has_data = world, world.server, story.shape.has_data
+        self._asked = []  # the versions that the user has asked for, in their order
+        self._last_named = 0
+        self._arrivals = []  # when the status has reported which of them, by its place
+        self._served = set()  # the versions that have been ready in some pod
+        self._new_pods = {}  # by UID, until their first process starts
+        world.server.subscribers.append(self._changed)
+
+    def note_start(self, ledger):
+        """A plain pod starts the version of its template. So it is one that the user has asked for,
+        and none from before the last complete release. The outgoing pods of a Deployment are those
+        that serve while a new version is broken."""
+        pod, version = self._new_pods.pop(ledger.sandbox.uid, None), ledger.answer.version
+        if pod is None:
+            return
+        seen, asked = f"{ledger.sandbox.name} starts v{version}", self._asked[pod.oldest :]
+        if version not in asked:
+            self._report(Rule.PLAIN_START, f"{seen}, and the user has asked for {asked}")
+        elif pod.is_outgoing and not self._has_data and version not in {*self._served, asked[0]}:
+            self._report(Rule.PLAIN_START, f"{seen}, which is unproven, with an earlier template")
+
+    def note_ready(self, ledger):
+        self._served.add(ledger.answer.version)
+
+    def _changed(self, change, user):
+        before, after = change.before, change.object
+        if change.type == "DELETED":
+            return
+        if change.plural == "hotupgrades" and user == OPERATOR:
+            self._check_status(after)
+        elif change.plural == "hotupgrades" and user == USER:
+            if (named := self._named(after)) != self._last_named:
+                self._asked.append(named)
+                self._last_named = named
+        elif change.plural in WORKLOADS and user == USER:
+            self._note_image(before, after)
+        elif change.plural == "pods" and change.type == "ADDED" and user == CONTROLLER:
+            self._note_pod(after)
+
+    def _note_image(self, before, after):
+        """An image that is older than the named version comes with it, in one apply."""
+        version = self._of_image(after)
+        if not self._asked or (before and version != self._of_image(before)):
+            self._asked += [version, self._last_named] if version < self._last_named else [version]
+
+    def _note_pod(self, pod):
+        if not is_injected(pod):
+            return
+        namespace, owner = pod["metadata"]["namespace"], owner_of(pod)
+        admitted_at = clock.monotonic() - ADMISSION_SECONDS
+        known = (place for at, place in self._arrivals if at < admitted_at)
+        replica_set = self._server.get("replicasets", namespace, owner["name"])
+        deployment = self._server.get("deployments", namespace, NAME)
+        is_outgoing = bool(replica_set and deployment) and (
+            template_of(replica_set) != deployment["spec"]["template"]
+        )
+        self._new_pods[pod["metadata"]["uid"]] = NewPod(max(known, default=0), is_outgoing)
+
+    def _check_status(self, found):
+        """Ready must be true for the generations that it names."""
+        meta, status, rules = found["metadata"], found.get("status", {}), self._world.rules
+        ready = next((each for each in status.get("conditions", ()) if each["type"] == "Ready"), {})
+        workload = rules.workload(meta["namespace"])
+        if (ready.get("status"), ready.get("observedGeneration")) != ("True", meta["generation"]):
+            return
+        is_current = (
+            workload and status.get("workloadGeneration") == workload["metadata"]["generation"]
+        )
+        named = self._named(found)
+        if not (workload and (is_current or named == self._asked[-1])):
+            return
+        (app,) = workload["spec"]["template"]["spec"]["containers"]
+        env = {each["name"]: each["value"] for each in app.get("env", ())}
+        version = self._asked[-1] if named else self._of_image(workload)
+        wanted = Answer(version, int(env.get("SETTING", 0)))
+        self._arrivals.append((clock.monotonic(), len(self._asked) - 1))
+        for sandbox in rules.serving(meta["namespace"]):
+            for answer in (each.answer for each in sandbox.serving() if is_ready(sandbox.pod)):
+                if answer.version != version or (is_current and answer != wanted):
+                    self._report(Rule.TRUE_STATUS, f"{sandbox.name} serves {answer}, not {wanted}")
+                self._check_name(status.get("stableName", ""), answer, sandbox)
+
+    def _check_name(self, name, answer, sandbox):
+        """Only a version that is named by URL has such a name."""
+        if name in map(name_of, self._asked) and name != name_of(answer.version):
+            self._report(Rule.TRUE_NAME, f"it says {name}, and {sandbox.name} serves {answer}")
+
+    def _named(self, found):
+        """The version that a HotUpgrade names; 0 if it names none."""
+        artifact = found["spec"].get("artifact", {})
+        if image := artifact.get("source", {}).get("oci", {}).get("ref"):
+            return self._world.registry.find(image).version
+        return int(artifact.get("version", "v0").removeprefix("v"))
+
+    def _of_image(self, workload):
+        (app,) = workload["spec"]["template"]["spec"]["containers"]
+        return self._world.registry.find(app["image"]).version
+
+    def _report(self, rule, evidence):
+        self._world.rules.report(rule, evidence)
