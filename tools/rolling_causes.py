@@ -116,7 +116,9 @@ CURES: dict[Id, Cures] = {
     },
     Id.INIT_PREPARES_FILES: {
         "An init container with another image uses a ConfigMap or Secret, and writes an `emptyDir` "
-        "of the app other than `/tmp`.": "Move that work into the app's command."
+        "that the app mounts elsewhere than at `/tmp`, or reads with `fileKeyRef`.": (
+            "Move that work into the app's command."
+        )
     },
     Id.INIT_NOT_ALLOWED: {
         f"{INIT} must [run again](migrations.md), and the chart does not allow that.": (
@@ -129,6 +131,7 @@ CURES: dict[Id, Cures] = {
         f"{INIT} fills an `emptyDir` that the app mounts with `subPathExpr` or a nested "
         "`subPath`.": "Use a plain name as the `subPath`.",
         f"{INIT} is a native sidecar, has a device, or writes an `ephemeral` volume.": OWN_IMAGE,
+        f"{INIT} writes a file from which the app gets variables with `fileKeyRef`.": OWN_IMAGE,
         f"{INIT} writes a volume that it shares with a container that does not run again: a "
         "sidecar, or an init container with another image. Sharing with an earlier init container "
         "counts only for an `emptyDir`.": OWN_IMAGE,

@@ -138,7 +138,7 @@ def with_init(*images: str, added: Object | None = None) -> Object:
     made = pod("first:1")
     agent = {**INIT, "name": "hotupgrade-agent", "restartPolicy": "Always"}
     tool = {**INIT, "name": "tool", "image": "tool:1", "command": ["/tool"]}
-    init = [INIT, tool, agent]
+    init = [{**INIT, "restartPolicy": "Never"}, tool, agent]
     changed = [{**each, "image": image} for each, image in zip(init, images, strict=False)]
     made["spec"]["initContainers"] = [*changed, *init[len(changed) :]]
     made["spec"]["ephemeralContainers"] = [added] if added else []

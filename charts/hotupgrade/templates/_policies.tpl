@@ -158,7 +158,7 @@ the app's first image. Those of hotupgrade and native sidecars are not among the
     {{ include "hotupgrade.repositories" "variables.first" }}
 - name: rerun
   expression: >-
-    oldObject.spec.?initContainers.orValue([]).filter(init, !has(init.restartPolicy) && !init.name.startsWith('hotupgrade-') &&
+    oldObject.spec.?initContainers.orValue([]).filter(init, init.?restartPolicy.orValue('') != 'Always' && !init.name.startsWith('hotupgrade-') &&
       {{ include "hotupgrade.repositories" "[init.image]" }}[0] in variables.repositories)
 {{- end }}
 

@@ -3,6 +3,8 @@
 The Kubernetes client has a class for each kind, but importing them takes longer than a command.
 """
 
+import asyncio
+import itertools
 from collections.abc import AsyncGenerator, Iterator, Mapping
 from contextlib import contextmanager
 from http import HTTPStatus
@@ -13,6 +15,7 @@ import msgspec
 from kubernetes.aio import client
 
 from hotupgrade_api.json_input import decode, decode_shared
+from hotupgrade_kubectl.client.busy_server import pause_before_repeat
 from hotupgrade_kubectl.command_failed import CommandFailed
 
 T = TypeVar("T")
@@ -159,8 +162,14 @@ def _reaching(what: str) -> Iterator[None]:
 
 async def _response(api: Any, what: str, call: tuple[str, str], **more: Any) -> Any:
     """The client does not check the status of raw responses."""
-    request = await api.param_serialize(*call, auth_settings=["BearerToken"], **more)
-    response = await api.call_api(*request, _request_timeout=TIMEOUT_SECONDS)
+    for repeats in itertools.count():
+        request = await api.param_serialize(*call, auth_settings=["BearerToken"], **more)
+        response = await api.call_api(*request, _request_timeout=TIMEOUT_SECONDS)
+        retry_after = response.response.headers.get("Retry-After", "")
+        if (seconds := pause_before_repeat(response.status, retry_after, repeats)) is None:
+            break
+        response.response.release()
+        await asyncio.sleep(seconds)
     if response.status < 400:
         return response
     try:

@@ -5,6 +5,8 @@ https://github.com/opencontainers/image-spec
 """
 
 import hashlib
+import itertools
+import time
 from collections.abc import Iterator, Mapping
 from http import HTTPStatus
 from pathlib import Path
@@ -19,6 +21,7 @@ import requests
 
 from hotupgrade_api.image_status import ImageConfig
 from hotupgrade_api.json_input import decode
+from hotupgrade_kubectl.client.busy_server import pause_before_repeat
 from hotupgrade_kubectl.client.proxy import is_loopback
 from hotupgrade_kubectl.command_failed import CommandFailed
 from hotupgrade_operator.for_plugin.objects import repository_of, tag_of
@@ -83,10 +86,18 @@ class CannotReadImage(CommandFailed):
 
 
 class _Session(requests.Session):
-    """With a timeout, which oras does not set for its requests of tokens."""
+    """With a timeout, which oras does not set for its requests of tokens. It waits for a busy
+    registry."""
 
     def request(self, *arguments: Any, **options: Any) -> requests.Response:
-        return super().request(*arguments, **{"timeout": TIMEOUT_SECONDS, **options})
+        for repeats in itertools.count():
+            response = super().request(*arguments, **{"timeout": TIMEOUT_SECONDS, **options})
+            retry_after = response.headers.get("Retry-After", "")
+            if (seconds := pause_before_repeat(response.status_code, retry_after, repeats)) is None:
+                break
+            response.close()
+            time.sleep(seconds)
+        return response
 
 
 def read_config(image: str, architecture: str, environment: Mapping[str, str]) -> ImageConfig:

@@ -22,7 +22,8 @@ TEMPORARY = ("/tmp", "/var/tmp")  # noqa: S108  (containers share these as scrat
 def with_image(pod_spec: Object, image: str) -> list[str]:
     """Returns the names of the init containers with this image, except for native sidecars."""
     found = pod_spec.get("initContainers") or []
-    return [c["name"] for c in found if c.get("image") == image and not c.get("restartPolicy")]
+    same = (each for each in found if each.get("image") == image)
+    return [each["name"] for each in same if each.get("restartPolicy") != "Always"]
 
 
 def memory_needs(pod_spec: Object, image: str) -> dict[str, int]:
@@ -57,7 +58,7 @@ class Reruns:
     def of(cls, workload: WorkloadSpec, app: Container, names: Collection[str] | None) -> "Reruns":
         """Chooses the named init containers that have the app's image, or all such for None."""
         found = workload.template.spec.init_containers
-        same = (c for c in found if app.image and c.image == app.image and not c.restart_policy)
+        same = (c for c in found if app.image and c.image == app.image and not c.is_sidecar)
         return cls(workload, app, tuple(c for c in same if names is None or c.name in names))
 
     @property

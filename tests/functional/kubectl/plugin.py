@@ -47,6 +47,7 @@ class Front:
 
     requests: list[web.Request] = field(default_factory=list)
     failures: dict[str, int] = field(default_factory=dict)
+    busy: list[str] = field(default_factory=list)  # Retry-After of the next answers, with 429
     refusal: str = ""  # of an admission policy, for each new object
     warning: str = ""  # the same
     logs: list[str] = field(default_factory=list)  # the next answers to requests for a pod's log
@@ -54,6 +55,8 @@ class Front:
     @web.middleware
     async def admit(self, request: web.Request, handler: Handler) -> web.StreamResponse:
         self.requests.append(request)
+        if self.busy:
+            return web.Response(status=429, headers={"Retry-After": self.busy.pop(0)})
         if status := self.failures.get(request.match_info.get("plural", "")):
             return failure(status, "", f"failure {status}")
         if self.logs and request.path.endswith("/log"):

@@ -27,6 +27,7 @@ CONFIG = "application/vnd.oci.image.config.v1+json"
 @dataclass
 class Tokens:
     anonymous: bool = False  # whether pulls need no login
+    busy: int = 0  # how many of the next requests for a token get 429
 
 
 @dataclass(frozen=True)
@@ -90,6 +91,12 @@ def _token_login(folder: Path, tokens: Tokens) -> Iterator[dict]:
 
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
+            if tokens.busy:
+                tokens.busy -= 1
+                self.send_response(429)
+                self.send_header("Retry-After", "0")
+                self.end_headers()
+                return
             may = tokens.anonymous or self.headers["Authorization"] == LOGIN
             access = [{"type": "repository", "name": "web", "actions": ["pull"] if may else []}]
             claims = {"iss": "t", "aud": "r", "exp": int(time.time()) + 600, "access": access}

@@ -1,4 +1,4 @@
-"""Sends queries to Prometheus, or to a server with the same HTTP API (Thanos, Mimir).
+"""Sends queries to Prometheus, or to a server with the same HTTP API (Thanos, Mimir, Google's).
 
 A user sets the address, so messages contain no text of an answer.
 
@@ -22,6 +22,9 @@ from hotupgrade_operator.clients.outbound.sender import (
 )
 
 FORM = "application/x-www-form-urlencoded"
+# Unless this parameter is false, Thanos leaves out the data of a store that is down. Google's
+# managed service refuses each parameter that it does not know, and names it.
+PARTIAL = b"partial_response"
 NOTE = "PromQL info:"  # harmless; servers without the field `infos` send it as a warning
 MAX_SERIES = 50
 MAX_POINTS = 100  # of a range; more than any query asks for
@@ -89,11 +92,11 @@ class Prometheus:
         self, path: str, form: dict[str, str], read: Callable[[_Data], tuple[float, ...]]
     ) -> tuple[float, ...]:
         url = f"{self.address.rstrip('/')}/api/v1/{path}"
-        # By default, Thanos leaves out the data of a store that is down.
-        options = {"timeout": f"{SECONDS:.0f}s", "partial_response": "false"}
-        body = urlencode(form | options).encode()
+        body = urlencode(form | {"timeout": f"{SECONDS:.0f}s"}).encode()
         try:
-            reply = await self.sender.post(url, body, FORM, self.access)
+            reply = await self.sender.post(url, b"%s&%s=false" % (body, PARTIAL), FORM, self.access)
+            if reply.status == 400 and PARTIAL in reply.body:
+                reply = await self.sender.post(url, body, FORM, self.access)
         except SendError as error:
             raise QueryError(f"cannot query {self.address}: {error}") from error
         cannot = f"cannot read the answer of {self.address}"

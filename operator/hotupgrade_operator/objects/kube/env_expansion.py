@@ -33,7 +33,12 @@ class _ResourceRef(msgspec.Struct, frozen=True, rename="camel"):
     container_name: str = ""
 
 
+class _FileKeyRef(msgspec.Struct, frozen=True, rename="camel"):
+    volume_name: str = ""
+
+
 class ValueFrom(msgspec.Struct, frozen=True, rename="camel"):
+    file_key_ref: _FileKeyRef | None = None
     resource_field_ref: _ResourceRef | None = None
 
 

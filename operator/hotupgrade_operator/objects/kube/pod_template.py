@@ -148,6 +148,18 @@ class Container(_Fields, frozen=True):
     def environment(self) -> Environment:
         return Environment.read(self.env, self.env_from)
 
+    @property
+    def volumes_of_variables(self) -> set[str]:
+        """Names the volumes from which the kubelet reads variables when it starts the container.
+        They need no mount."""
+        refs = (each.value_from.file_key_ref for each in self.env if each.value_from)
+        return {ref.volume_name for ref in refs if ref}
+
+    @property
+    def is_sidecar(self) -> bool:
+        """An init container's restartPolicy may also be Never or OnFailure (KEP-5307)."""
+        return self.restart_policy == "Always"
+
 
 class InitContainer(Container, frozen=True):
     termination_message_path: str = TERMINATION_LOG

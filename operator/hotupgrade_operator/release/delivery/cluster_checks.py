@@ -29,9 +29,10 @@ def added_at_start(facts: Facts) -> Iterator[Finding]:
                 "is wrapped by another webhook in a program that runs only when a container starts"
             )
             yield Finding(f"{facts.app.path}.command", why)
-        read = {each.name for each in spec.app(facts.app.name).volume_mounts}
+        app = spec.app(facts.app.name)
+        read = {each.name for each in app.volume_mounts} | app.volumes_of_variables
         for init in spec.template.spec.init_containers:
-            if init.name not in pod.added_init or init.restart_policy:
+            if init.name not in pod.added_init or init.is_sidecar:
                 continue
             for mount, source in spec.writable_mounts(init):
                 if mount.name in read and source.kind not in READ_ONLY_VOLUMES:

@@ -34,7 +34,7 @@ def cannot_run(facts: Facts) -> Iterator[Finding]:
     reruns = facts.reruns
     is_open = facts.changes_image and not facts.workload.held  # such a change is not held
     for each in facts.pod.init_containers if is_open else ():
-        if each.restart_policy and each.image and each.image == facts.app.image:
+        if each.is_sidecar and each.image and each.image == facts.app.image:
             why = "makes it a sidecar, which gets the app's new image only in a new pod"
             yield Finding(f"{each.path}.restartPolicy", why)
     for init in reruns.containers:
@@ -86,14 +86,18 @@ def _volumes(reruns: Reruns, init: InitContainer) -> Iterator[Finding]:
     """No other container starts again, and an emptyDir is emptied first."""
     spec = reruns.workload.template.spec
     others = [c for c in (*spec.init_containers, *spec.containers) if c.name != reruns.app.name]
-    before = [c.name for c in others[: others.index(init)] if not c.restart_policy]
+    before = [c.name for c in others[: others.index(init)] if not c.is_sidecar]
     for mount, source in reruns.written(init):
         field = f"{init.path}.volumeMounts[name={mount.name}]"
         if source.kind in ("ephemeral", "gitRepo"):
             yield Finding(field, f"is of kind {source.kind}, {ONLY_NEW}")
+        if mount.name in reruns.app.volumes_of_variables:
+            why = "has variables of the app (fileKeyRef), which a running container does not get"
+            yield Finding(field, why)
         for other in others:
             is_done = other.name in before and source.kind != "emptyDir"
             uses = any(each.name == mount.name for each in other.volume_mounts)
+            uses = uses or mount.name in other.volumes_of_variables
             if uses and not is_done and other.name not in reruns.names:
                 why = f"is shared with container {other.name}, which would not start again"
                 yield Finding(field, why)

@@ -77,11 +77,12 @@ def fetched_volumes(facts: Facts) -> Iterator[Finding]:
 def prepared_files(facts: Facts) -> Iterator[Finding]:
     """Finds an init container that writes the app's files from configuration that may change."""
     read = {each.name for each in facts.app.volume_mounts if each.mount_path not in TEMPORARY}
+    read |= facts.app.volumes_of_variables
     used = facts.workload.objects
     for init in facts.pod.init_containers:
         mounts = facts.workload.spec.writable_mounts(init)
         written = [m.name for m, source in mounts if m.name in read and source.kind == "emptyDir"]
-        runs_again = init.restart_policy == "Always" or init.name in facts.reruns.names
+        runs_again = init.is_sidecar or init.name in facts.reruns.names
         if written and used.get(init.name) and not runs_again:
             why = f"writes the volume {written[0]} from {used[init.name][0]} only in a new pod"
             yield Finding(init.path, why, "move that into the app's command")

@@ -32,6 +32,7 @@ class PrometheusServer:
     headers_seen: list[dict[str, str]] = field(default_factory=list)
     called: list[Any] = field(default_factory=list)  # the requests to its webhook
     verdict: tuple[int, Any] = (200, {})  # the answer to them
+    known: tuple[str, ...] = ()  # the only parameters that it accepts; empty: all
 
     @property
     def address(self) -> str:
@@ -40,6 +41,9 @@ class PrometheusServer:
     async def _query(self, request: web.Request) -> web.Response:
         self.asked.append({key: str(value) for key, value in (await request.post()).items()})
         self.headers_seen.append(dict(request.headers))
+        if self.known and (unknown := min(self.asked[-1].keys() - self.known, default="")):
+            error = {"code": 400, "message": f'Unknown name "{unknown}"'}
+            return web.json_response({"error": error}, status=400)
         return web.Response(body=self.body, status=self.status, headers=self.headers)
 
     async def _webhook(self, request: web.Request) -> web.Response:

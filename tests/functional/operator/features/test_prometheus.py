@@ -49,6 +49,16 @@ async def test_query_has_the_given_time() -> None:
         }
 
 
+async def test_query_is_repeated_only_for_a_server_that_refuses_the_parameter_of_thanos() -> None:
+    async with both() as (server, client):
+        server.body, server.known = vector("0.5"), ("query", "time", "timeout")
+        assert await Prometheus(client, server.address).query("up", AT) == (0.5,)
+        server.status, server.body, server.known = 400, b'{"errorType": "bad_data"}', ()
+        with pytest.raises(QueryError, match="cannot read the query"):
+            await Prometheus(client, server.address).query("up{", AT)
+        assert ["partial_response" in each for each in server.asked] == [True, False, True]
+
+
 @pytest.mark.parametrize(
     ("body", "samples"),
     [

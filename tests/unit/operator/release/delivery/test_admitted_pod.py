@@ -67,6 +67,7 @@ def naming_version(_, app):
     [
         (wrapping, "is wrapped by another webhook"),
         (adding("emptyDir"), "init container fetch, which fills the volume files"),
+        (adding("emptyDir", restartPolicy="OnFailure"), "which fills the volume files"),
         (lambda _, app: app.update(lifecycle={"postStart": {"exec": {}}}), "postStart"),
         (lambda pod, _: pod["spec"].update(readinessGates=[{"conditionType": "x"}]), "Gates"),
         (lambda _, app: app.update(resources={"limits": {"example.com/gpu": 1}}), "is a device"),

@@ -189,6 +189,11 @@ CASES = {
     "gate of a load balancer": Case("", pod={"readinessGates": LOAD_BALANCER}),
     "init container": volume("", EMPTY, pod=init()),
     "configured init container": volume("initContainers", EMPTY, pod=init(envFrom=CONFIGURED)),
+    "variable from a prepared file": Case(
+        "initContainers",
+        {"env": [{"name": "A", "valueFrom": {"fileKeyRef": {"volumeName": "data"}}}]},
+        pod={**init(envFrom=CONFIGURED), "volumes": [{"name": "data", **EMPTY}]},
+    ),
     "shared /tmp": volume("", EMPTY, {"mountPath": "/tmp"}, pod=init(envFrom=CONFIGURED)),
     "preStop, Never": Case("", PRE_STOP, handoff={"overlap": "Never"}, stops="overlap"),
     "preStop by HTTP, Never": Case("preStop.httpGet", HTTP_STOP, handoff={"overlap": "Never"}),

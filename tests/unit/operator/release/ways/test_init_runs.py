@@ -120,6 +120,8 @@ def limit(memory):
 
 
 OWN_LIMIT = [{"name": "A", "valueFrom": {"resourceFieldRef": {"resource": "limits.memory"}}}]
+FILE_KEY = {"volumeName": "files", "path": "app.env", "key": "A"}
+FROM_FILE = {"env": [{"name": "A", "valueFrom": {"fileKeyRef": FILE_KEY}}]}
 WAYS = {
     "a migration": ({}, "overlaps"),
     "scratch space": ({"app": mounts(TMP), **mounts(TMP)}, "overlaps"),
@@ -133,6 +135,8 @@ WAYS = {
     "use scope Image": ({"app": mounts(DATA), **mounts(DATA)}, "rolls"),
     "[name=migrate].command": ({"command": []}, "rolls"),
     "[name=migrate].restartPolicy": ({"restartPolicy": "Always"}, "rolls"),
+    "never repeated": ({"restartPolicy": "Never", "app": mounts(FILES), **mounts(FILES)}, "stops"),
+    "fileKeyRef": ({"app": FROM_FILE, **mounts(FILES)}, "rolls"),
     "[name=files].subPath is": (mounts(FILES | {"subPath": "a"}), "rolls"),
     "limits[example.com/gpu]": ({"resources": {"limits": {"example.com/gpu": 1}}}, "rolls"),
     "limits[memory]": ({"app": limit("1Gi"), **limit("1Gi")}, "rolls"),

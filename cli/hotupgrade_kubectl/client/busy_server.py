@@ -1,0 +1,16 @@
+"""Decides whether to send a request again to a busy server, by the rules of kubectl's client."""
+
+from http import HTTPStatus
+
+MOST_REPEATS = 10
+MOST_SECONDS = 60  # a registry may ask for hours; the user should then see its refusal
+
+
+def pause_before_repeat(status: int, retry_after: str, repeats: int) -> int | None:
+    """Returns the seconds to wait, or None if this answer is the last. With the header Retry-After,
+    a server says that it has done nothing, so a write may be repeated too."""
+    is_busy = status == HTTPStatus.TOO_MANY_REQUESTS or status >= HTTPStatus.INTERNAL_SERVER_ERROR
+    is_number = retry_after.isdecimal() and len(retry_after) < 10
+    if is_busy and is_number and repeats < MOST_REPEATS and int(retry_after) <= MOST_SECONDS:
+        return int(retry_after)
+    return None
