@@ -24,7 +24,7 @@ REMOVE_A_POD = frozenset({Event.EVICT, Event.DRAIN, Event.SCALE_TO_ZERO})
 # These change neither the number of pods nor their health.
 HARMLESS = frozenset(
     {Event.EDIT, Event.RELEASE, Event.UNDO, Event.KILL_OPERATOR, Event.STALE_DIGEST}
-    | {Event.CONFIGURE, Event.OTHER_IMAGE, *RENAME_IMAGE}
+    | {Event.CONFIGURE, Event.ROLLOUT_UNDO, Event.OTHER_IMAGE, *RENAME_IMAGE}
 )
 # With these, a good version needs no new pod.
 KEEP_PODS = frozenset(

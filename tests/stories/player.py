@@ -26,21 +26,19 @@ from tests.stories.judge import (
     Goal,
     Observed,
     Rollback,
-    Rule,
     faults,
 )
 from tests.stories.named import NamedVersion
 from tests.stories.observations import (
     backs_off,
     conditions,
-    has_started,
-    messages,
     pod_uids,
     ready_condition,
     ready_message,
     running_containers,
     status_of,
 )
+from tests.stories.outage import Outage
 from tests.stories.restore import has_failed_to_boot, restore, unprepared_pods
 from tests.stories.stage import Site, Stage
 from tests.stories.story import (
@@ -72,13 +70,9 @@ LAST_CHECK_SECONDS = 20
 KUBELET_START_SECONDS = 20  # within this time, a new kubelet may report a ready pod as unready
 OPERATOR_START_SECONDS = 25  # from its kill until a replica leads again
 VERY_SLOW_SECONDS = 140  # two starts
-OUTAGE_SECONDS = 90  # of the release server; longer than an agent tries
+WRONG_DIGEST_SECONDS = 90  # a pipeline waits so long for a version with one
 DELETED_SECONDS = 20  # until a person notices that a release lacks its HotUpgrade
-SOURCE_ANSWERS = {
-    Event.SOURCE_DOWN: "503",
-    Event.SOURCE_MOVES: "404",
-    Event.SOURCE_CHANGES: "sha256",
-}
+OF_CONTROLLER = "deployment.kubernetes.io/"
 NO_HELP = "pods were replaced once, and that did not help"
 
 
@@ -101,9 +95,8 @@ class Player:
         self._kind = story.shape.kind.lower()
         self._enabled = enabled  # the workload has a HotUpgrade now
         self._names_versions = enabled and Trait.NAMED in story.shape.traits
-        self._named = NamedVersion(stage, story.shape)
+        self._named, self._outage = NamedVersion(stage, story.shape), Outage(stage)
         self._is_applied = False  # a named version is on its way
-        self._source_faults: list[Event] = []  # that nobody has mended yet
         self._kept_for_image = 0  # a version
         self._found: Faults = {}
         self.goal = Goal(Answer(1), stage.pods_of(story.shape))
@@ -277,50 +270,40 @@ class Player:
         """After a while, a person corrects what keeps a named version from the pods."""
         named = self._named
         if named.has_wrong_digest and self._enabled:
-            check = self._check(OUTAGE_SECONDS)
+            check = self._check(WRONG_DIGEST_SECONDS)
             self._checks.append(replace(check, goal=replace(self.goal, flaw=Flaw.BROKEN)))
-        if self._source_faults:
-            self._outlast_source()
-        if self._is_applied and not self._enabled:
+        if self._outage.causes:
+            stable = None if self._is_applied else self.goal.answer
+            wait = partial(self._wait, self._final_answers)
+            self._found |= self._outage.outlast(self.site, stable, wait)
+            self._note("the release server answers")
+        if is_missing := self._is_applied and not self._enabled:
             self._stage.sleep(DELETED_SECONDS)
-        is_missing = self._is_applied and not self._enabled
         if named.version and (is_missing or named.has_wrong_digest or named.has_wrong_url):
             self._note("a person applies the right HotUpgrade")
             named.correct()
             self._apply()
-
-    def _outlast_source(self) -> None:
-        """Without a HotUpgrade, nothing reports, and nothing passes a file from pod to pod."""
-
-        def waiting() -> set[str]:
-            pods = (pod for pod in self.site.list("pod") if not has_started(pod))
-            return {pod["metadata"]["uid"] for pod in pods} & pod_uids(self.site)
-
-        if not self._wait(self._final_answers, OUTAGE_SECONDS / 2):
-            stuck, has_file = waiting(), self.goal.answer in self.site.answers()
-            self._wait(self._final_answers, OUTAGE_SECONDS / 2)
-            if stuck & waiting() and self._enabled:
-                self._check_waiting_pod(has_file and not self._is_applied)
-        self._note("the release server answers again")
-        self._stage.source.recover()
-        self._source_faults.clear()
-
-    def _check_waiting_pod(self, has_file: bool) -> None:
-        seen = f"pods serve {list(self.site.answers())}; {ready_message(self.site)}"
-        if has_file:
-            self._found[Rule.NEEDS_NO_SOURCE] = seen
-        if not any(SOURCE_ANSWERS[each] in messages(self.site) for each in self._source_faults):
-            self._found[Rule.SHOWS_SOURCE] = seen
 
     def _undo(self) -> None:
         if self._arrived_flaw.recovers:  # it fails again in a new pod, and is then rolled back
             self.goal = self.goal.after(self.site.answers())
         self._set_image(self._arrived_flaw, self._arrived)
 
-    def _edit(self, *more: str) -> None:
+    def _undo_rollout(self) -> None:
+        """`kubectl rollout undo` changes a Deployment's template, and gives it the annotations of
+        an earlier ReplicaSet."""
+        (found,) = (each["metadata"] for each in self.site.list(self._kind))
+        every = (each["metadata"] for each in self.site.list("replicaset"))
+        oldest = min(every, key=lambda each: each["creationTimestamp"], default=found)
+        notes = dict.fromkeys(found.get("annotations", ())) | oldest.get("annotations", {})
+        self._edit(notes={k: v for k, v in notes.items() if not k.startswith(OF_CONTROLLER)})
+
+    def _edit(self, *more: str, notes: Object | None = None) -> None:
+        """more: further variables. notes: a patch for the workload's annotations."""
         answer = self.goal.answer._replace(setting=self.goal.answer.setting + 1)
         env = [{"name": name, "value": str(answer.setting)} for name in ("SETTING", *more)]
-        self.site.patch(self._kind, container_change(self._shape, env=env))
+        metadata = {"metadata": {"annotations": notes}} if notes else {}
+        self.site.patch(self._kind, container_change(self._shape, env=env) | metadata)
         self.goal = replace(self.goal, answer=answer)
 
     def _fix(self) -> None:
@@ -429,6 +412,8 @@ class Player:
         if event is Event.DRAIN:
             for pod in self.site.list("pod"):
                 self.site.evict(pod["metadata"]["name"])
+        elif event is Event.ROLLOUT_UNDO:
+            self._undo_rollout()
         elif event is Event.CONFIGURE:
             self._configure()
         elif event is Event.OTHER_IMAGE:
@@ -438,8 +423,7 @@ class Player:
         elif event in RENAME_IMAGE:
             self._rename_image(event)
         elif self._names_versions and self._named.by_url:
-            self._stage.source.fail(event)
-            self._source_faults.append(event)
+            self._outage.begin(event)
 
     def _cause(self, event: Event) -> None:
         pods = self.goal.pods

@@ -104,6 +104,7 @@ class Event(StrEnum):
     RESTORE = "restore"
     DELETE_HOTUPGRADE = "delete-hotupgrade"
     DRAIN = "drain"  # all pods are deleted
+    ROLLOUT_UNDO = "rollout-undo"  # of an edit of a Deployment
     CONFIGURE = "configure"  # the variable that an unconfigured version needs, in the same apply
     OTHER_IMAGE = "other-image"  # with another program; at the moment `set`, in the same apply
     PIN_IMAGE = "pin-image"
@@ -119,7 +120,7 @@ RENAME_IMAGE = (Event.PIN_IMAGE, Event.MIRROR_IMAGE, Event.PATCH_IMAGE)
 SOURCE_FAILS = (Event.SOURCE_DOWN, Event.SOURCE_MOVES, Event.SOURCE_CHANGES)
 # These are drawn only for a HotUpgrade that names its versions.
 OF_NAMED = (
-    *(Event.DRAIN, Event.CONFIGURE, Event.OTHER_IMAGE, Event.STALE_DIGEST),
+    *(Event.DRAIN, Event.ROLLOUT_UNDO, Event.CONFIGURE, Event.OTHER_IMAGE, Event.STALE_DIGEST),
     *(*RENAME_IMAGE, *SOURCE_FAILS),
 )
 
@@ -264,7 +265,9 @@ def simulated_story_of(seed: int) -> Story:
     shape = replace(story.shape, traits=(*story.shape.traits, *traits))
     # Most faults need a version that has been named before.
     first = (Release(Flaw.GOOD),) * (len(story.releases) == 1 and dice.random() < 1 / 2)
-    releases = (_named_release(dice, shape, each) for each in story.releases)
+    releases = tuple(_named_release(dice, shape, each) for each in story.releases)
+    if any(Event.ROLLOUT_UNDO in each.events for each in releases):
+        first = (Release(Flaw.GOOD, Moment.BEFORE, ((0, Event.EDIT),)),)
     return replace(story, shape=shape, releases=(*first, *releases))
 
 
@@ -280,6 +283,7 @@ def _named_release(dice: random.Random, shape: Shape, release: Release) -> Relea
     causes = dict.fromkeys((*RENAME_IMAGE, Event.DELETE_HOTUPGRADE, Event.DRAIN), 1)
     causes |= dict.fromkeys((*SOURCE_FAILS, Event.STALE_DIGEST), 2 * by_url)
     causes |= {Event.DELETE_HOTUPGRADE: 2, Event.OTHER_IMAGE: 2 * (moment is Moment.DONE)}
+    causes[Event.ROLLOUT_UNDO] = 2 * (shape.kind is Kind.DEPLOYMENT)
     steps = [(_pause(dice), draw(dice, causes))]
     if dice.random() < 2 / 3:
         steps.append((_pause(dice), draw(dice, new_pods)))
