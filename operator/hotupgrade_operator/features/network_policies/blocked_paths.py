@@ -104,9 +104,12 @@ def condition(
     blocked = [check for check in checks if check.blocked]
     if blocked:
         pods = {check.pod for check in blocked}
-        message = f"{len(pods)} pods; {blocked[0]}" if len(pods) > 1 else str(blocked[0])
+        # Each path once, because a user who opens only the first would still be stuck.
+        first = {check.path.name: check for check in reversed(blocked)}
+        message = "; ".join(str(check) for check in blocked if first[check.path.name] is check)
+        message = f"{len(pods)} pods; {message}" if len(pods) > 1 else message
         if mode is NetworkPolicyMode.VERIFY:
-            message += "; allow it in a NetworkPolicy, or set spec.networkPolicy.mode to Manage"
+            message += "; allow that in a NetworkPolicy, or set spec.networkPolicy.mode to Manage"
         reason = Reason.HOST_UNREACHABLE if blocked[0].reach_error else Reason.PATH_SHUT
         return NetworkCondition("False", reason, message, blocking)
     unclear = [check for check in checks if not check.open]

@@ -65,6 +65,12 @@ def test_blocked_agent_is_reported_with_the_policy_and_the_remedy() -> None:
     assert "spec.networkPolicy.mode" in found.message
 
 
+def test_every_blocked_path_is_named() -> None:
+    found = told(DENY_IN, DENY_OUT)
+    assert found.message.count("operator to agent (TCP 9440)") == 1
+    assert found.message.count("pod to 10.9.0.1:8080 (TCP)") == 1
+
+
 def test_agent_that_responds_is_not_blocked() -> None:
     assert told(DENY_IN, reached=START).reason == "PathsOpen"
 
