@@ -388,7 +388,7 @@ spec:
                     - TarGz
                     - TarZst
                     type: string
-                    description: 'Auto, Binary: the file is the program. TarGz, TarZst: the file is a tar archive, compressed with gzip or zstd; its files replace those of a folder.'
+                    description: 'Auto: the file is the program, or a tar.gz or tar.zst out of which the program is taken. Binary: the file is used as it is. TarGz, TarZst: the file is a tar archive, compressed with gzip or zstd; its files replace those of a folder.'
                   requires:
                     description: 'Nothing: a hot upgrade is possible. Restart: the pods must be replaced. Nothing: a hot upgrade is possible. Restart: the pods must be replaced.'
                     enum:
@@ -1980,7 +1980,7 @@ spec:
                           - TarGz
                           - TarZst
                           type: string
-                          description: 'Auto, Binary: the file is the program. TarGz, TarZst: the file is a tar archive, compressed with gzip or zstd; its files replace those of a folder.'
+                          description: 'Auto: the file is the program, or a tar.gz or tar.zst out of which the program is taken. Binary: the file is used as it is. TarGz, TarZst: the file is a tar archive, compressed with gzip or zstd; its files replace those of a folder.'
                         requires:
                           description: 'Nothing: a hot upgrade is possible. Restart: the pods must be replaced. Nothing: a hot upgrade is possible. Restart: the pods must be replaced.'
                           enum:

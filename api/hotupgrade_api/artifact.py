@@ -92,6 +92,12 @@ class ArtifactFormat(StrEnum):
 ARCHIVES = (ArtifactFormat.TAR_GZ, ArtifactFormat.TAR_ZST)
 
 
+def is_archive_name(path: str) -> bool:
+    """Whether it ends as the name of an archive or of a compressed file does."""
+    endings = (".tar", ".gz", ".tgz", ".zst", ".tzst", ".xz", ".txz", ".bz2", ".tbz2", ".zip")
+    return path.lower().endswith(endings)
+
+
 class ArtifactRequires(StrEnum):
     """Nothing: a hot upgrade is possible. Restart: the pods must be replaced."""
 
@@ -127,8 +133,9 @@ class Artifact(Wire, frozen=True, kw_only=True):
     """The word of the container's command that the file replaces: the program, or a file that the
     program is given. Empty: the first word. For a folder: its path in the image, such as /app."""
     format: ArtifactFormat = ArtifactFormat.AUTO
-    """Auto, Binary: the file is the program. TarGz, TarZst: the file is a tar archive, compressed
-    with gzip or zstd; its files replace those of a folder."""
+    """Auto: the file is the program, or a tar.gz or tar.zst out of which the program is taken.
+    Binary: the file is used as it is. TarGz, TarZst: the file is a tar archive, compressed with
+    gzip or zstd; its files replace those of a folder."""
     requires: ArtifactRequires = ArtifactRequires.NOTHING
     """Nothing: a hot upgrade is possible. Restart: the pods must be replaced."""
     size_limit_bytes: Annotated[int, msgspec.Meta(ge=1, le=1 << 36)] = 1 << 30
@@ -139,3 +146,9 @@ def is_whole_image(artifact: Artifact | None) -> bool:
     """Whether its scope is Image."""
     oci = artifact.source.oci if artifact and artifact.source else None
     return oci is not None and oci.scope is OciScope.IMAGE
+
+
+def digests_of(artifact: Artifact) -> list[str]:
+    """Those of its files for all platforms."""
+    named = [artifact.sha256] if artifact.sha256 else []
+    return [*named, *(file.sha256 for file in artifact.platforms.values())]

@@ -1,6 +1,8 @@
 """The files on the store volume. Agent and boot write them; the launcher reads them, too.
 
-blobs/<sha256>/<basename of replaces>   verified, mode 0555, directory mode 0755
+blobs/<sha256>/<basename of replaces>   verified, mode 0555, directory mode 0755: each download,
+                                        also an archive, and a program that was taken out of one
+blobs/<sha256>/.signature               the signature with which that download was verified
 folders/<revision>/<basename>           a program that is a folder. Its program.sha256 is defined
                                         in fetch/folder_digest.py of the agent
 revisions/<revision>.json               a RevisionRecord

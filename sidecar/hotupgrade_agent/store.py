@@ -21,7 +21,7 @@ from hotupgrade_agent.install import prepare_for_images, usable_bytes
 from hotupgrade_agent.stored_settings import VALUES, StoredSettings
 from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_api import store_records
-from hotupgrade_api.artifact import IMAGE_REVISION
+from hotupgrade_api.artifact import IMAGE_REVISION, digests_of
 from hotupgrade_api.image_copy import IMAGES, LIMIT, LISTING, ImageCopy
 from hotupgrade_api.init_run import CONSENT_FILE, Consent
 from hotupgrade_api.pod_layout import MEMORY_SUFFIX
@@ -35,6 +35,7 @@ log = logging.getLogger("hotupgrade.agent")
 JOURNAL = "journal.json"
 TRUST = "trust.pem"
 OWNER = "owner"
+SIGNATURE = ".signature"
 PREPARED = "init.prepared"
 KEPT_REVISIONS = 3
 DAMAGED = ".damaged"
@@ -69,8 +70,12 @@ class Store:
 
     def used_bytes(self) -> int:
         others = [entry for entry in self.root.iterdir() if entry.name != FOLDERS]
-        files = (path for entry in others for path in (entry, *entry.rglob("*")))
-        return sum(_size(path) for path in files) + self.folders.used_bytes()
+        return _bytes_in(others) + self.folders.used_bytes()
+
+    def room_of_new_pod(self) -> int:
+        """Bytes that would be free without the staged versions."""
+        others = [entry for entry in self.root.iterdir() if entry.name not in (BLOBS, FOLDERS)]
+        return self.limit_bytes - _bytes_in(others)
 
     def room_bytes(self) -> int:
         return max(0, self.limit_bytes - self.used_bytes())
@@ -82,10 +87,19 @@ class Store:
     def blob(self, sha256: str, name: str) -> Path:
         return self.root / BLOBS / sha256 / name
 
-    def holds(self, sha256: str) -> bool:
-        """Whether a file with this digest is staged."""
-        folder = self.root / BLOBS / sha256
-        return folder.is_dir() and any(folder.iterdir())
+    def downloaded(self, sha256: str) -> Path | None:
+        """A file that had this digest when it was staged; None if there is none."""
+        files = sorted((self.root / BLOBS / sha256).glob("*"))
+        return next((file for file in files if not file.name.startswith(SIGNATURE)), None)
+
+    def signature(self, sha256: str) -> bytes | None:
+        """Of the file with this digest."""
+        return self._read(self.blob(sha256, SIGNATURE), bytes)
+
+    def write_signature(self, sha256: str, raw: bytes) -> None:
+        file = self.blob(sha256, SIGNATURE)
+        file.parent.mkdir(mode=0o755, exist_ok=True)
+        self._write(file, raw)
 
     def add(self, partial: Path, target: Path) -> None:
         """Stages a verified file."""
@@ -186,6 +200,7 @@ class Store:
                 path.unlink()
             elif record := self.revision(path.stem):
                 wanted.add(record.program.sha256)
+                wanted.update(digests_of(record.artifact) if record.artifact else ())
                 revisions.add(record.revision)
         for folder in (self.root / BLOBS).iterdir():
             if folder.name not in wanted:
@@ -304,13 +319,14 @@ def _private_folder(root: Path) -> Path:
     return memory
 
 
-def _size(path: Path) -> int:
-    """0 if it is no file, or was renamed meanwhile: other containers write to IMAGES."""
-    try:
-        found = path.stat()
-    except FileNotFoundError:
-        return 0
-    return found.st_size if stat.S_ISREG(found.st_mode) else 0
+def _bytes_in(entries: Sequence[Path]) -> int:
+    """Of these files and folders. A file with several names counts once."""
+    sizes = dict[int, int]()
+    for path in (path for entry in entries for path in (entry, *entry.rglob("*"))):
+        with suppress(FileNotFoundError):  # it was renamed: other containers write to IMAGES
+            found = path.stat()
+            sizes[found.st_ino] = found.st_size if stat.S_ISREG(found.st_mode) else 0
+    return sum(sizes.values())
 
 
 def _partial(path: Path) -> Path:

@@ -11,6 +11,7 @@ from hotupgrade_agent.driver.init_steps import InitSteps
 from hotupgrade_agent.driver.pod_upgrade import PodUpgrade, monotonic
 from hotupgrade_agent.fetch.outbound import Outbound
 from hotupgrade_agent.fetch.retry import AGENT_RETRIES
+from hotupgrade_agent.fetch.size_limit import NoRoom
 from hotupgrade_agent.launcher.client import serving_revision
 from hotupgrade_agent.probe.health_checker import HealthChecker
 from hotupgrade_agent.store import Store
@@ -78,7 +79,8 @@ class FetchStep:
             self.store.write_revision(await self.configuration.prepare(journal, record))
 
     async def _stage(self, artifact: Artifact, needed: set[str]) -> Program:
-        """If the store is full, removes every revision except `current` and the needed ones."""
+        """If the store is full, removes every revision except `current` and the needed ones. If
+        those are in the way, the version is not at fault: a new pod can fetch it."""
         # Imported here: an agent that has upgraded nothing needs no memory for it.
         from hotupgrade_agent.fetch.staging import stage  # noqa: PLC0415
 
@@ -94,4 +96,10 @@ class FetchStep:
             if error.reason is not FailureReason.STORE_FULL:
                 raise
         self.store.prune({*needed, self.store.current()}, newest=0)
-        return await stage(artifact, self.store, AGENT_RETRIES, self.outbound)
+        try:
+            return await stage(artifact, self.store, AGENT_RETRIES, self.outbound)
+        except NoRoom as error:
+            if error.enough_bytes > self.store.room_of_new_pod():
+                raise
+            why = f"the running versions leave no room for the next one: {error}"
+            raise Failed(FailureReason.NOT_HOT_CAPABLE, why) from error

@@ -13,10 +13,14 @@ import os
 import sys
 import tarfile
 import zlib
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+from io import BufferedReader
 from pathlib import Path, PurePosixPath
 from typing import BinaryIO, Protocol
 
+from hotupgrade_agent.fetch.file_kind import kind_of
 from hotupgrade_agent.fetch.size_limit import SizeLimit
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_api.agent_messages import FailureReason
@@ -35,14 +39,6 @@ MOST_HEADER_BYTES = 1 << 20  # tarfile reads a header's extension at once
 # The largest window that each decoder must support (RFC 8878, 3.1.1.1.2); it is kept in memory.
 ZSTD_WINDOW_LOG = 23
 
-# By the first bytes of a file.
-KINDS = {
-    b"\x1f\x8b": ArtifactFormat.TAR_GZ,
-    b"\x28\xb5\x2f\xfd": ArtifactFormat.TAR_ZST,
-    b"PK\x03\x04": "zip",
-    b"\xfd7zXZ": "xz",
-    b"BZh": "bzip2",
-}
 HOW_TO_PACK = "tar --directory FOLDER --create --gzip --file NAME.tar.gz ."
 
 BAD_ARCHIVE = (tarfile.TarError, zlib.error, zstd.ZstdError, EOFError, ValueError, OverflowError)
@@ -52,14 +48,14 @@ class Stopped(Exception):
     """The upgrade was cancelled: its folder is not needed."""
 
 
-class _Source(Protocol):
+class Readable(Protocol):
     def read(self, size: int, /) -> bytes: ...
 
 
-class _Forward:
+class Forward:
     """What tarfile needs of a file, for a stream: it seeks only forward."""
 
-    def __init__(self, source: _Source, wanted: Callable[[], bool]) -> None:
+    def __init__(self, source: Readable, wanted: Callable[[], bool]) -> None:
         self._source = source
         self._wanted = wanted
         self._position = 0
@@ -95,21 +91,39 @@ def unpack(
     """target: a new folder, which is left incomplete after an error. compression: None for a plain
     tar archive. limit: of the unpacked files. wanted: asked again and again; raises Stopped once
     it is False. Raises Failed and OSError."""
+    with reading(archive, "cannot unpack the archive") as file:
+        _check_kind(file.peek(), compression)
+        _Unpacking(target, replace(limit, is_unpacked=True)).unpack(
+            Forward(decompressed(file, compression), wanted)
+        )
+
+
+@contextmanager
+def reading(archive: Path, cannot: str) -> Iterator[BufferedReader]:
+    """Raises Failed for a damaged archive, and for a ValueError. cannot: begins its message."""
     try:
         with archive.open("rb") as file:
-            _check_kind(file.peek(), compression)
-            _Unpacking(target, limit).unpack(_Forward(_decompressed(file, compression), wanted))
+            yield file
     except (*BAD_ARCHIVE, gzip.BadGzipFile) as error:
-        why = f"cannot unpack the archive: {_problem(error)}"
-        raise Failed(FailureReason.FETCH_FAILED, why) from error
+        raise Failed(FailureReason.FETCH_FAILED, f"{cannot}: {_problem(error)}") from error
+
+
+def entries(source: Forward) -> Iterator[tuple[tarfile.TarFile, tarfile.TarInfo]]:
+    """An entry's content can be read only before the next entry."""
+    count = 0
+    with tarfile.TarFile(fileobj=source) as tar:  # type: ignore[arg-type]
+        while (entry := tar.next()) is not None:
+            tar.members.clear()  # type: ignore[attr-defined]  # tarfile keeps them all
+            count += 1
+            if count > MOST_ENTRIES:
+                raise ValueError(f"it has more than {MOST_ENTRIES} entries")
+            yield tar, entry
 
 
 def _check_kind(start: bytes, compression: ArtifactFormat | None) -> None:
     """Raises ValueError if the file is not of the artifact's format."""
-    kind = next((kind for mark, kind in KINDS.items() if start.startswith(mark)), None)
-    # pzstd begins with a frame that decoders skip (RFC 8878, 3.1.2).
-    skippable = compression is ArtifactFormat.TAR_ZST and start[1:4] == b"\x2a\x4d\x18"
-    if compression is None or kind is compression or skippable:
+    kind = kind_of(start)
+    if compression is None or kind is compression:
         return
     if isinstance(kind, ArtifactFormat):
         raise ValueError(f"artifact.format is {compression.value}: must be {kind.value}")
@@ -126,7 +140,7 @@ def _problem(error: Exception) -> str:
     return str(error) or type(error).__name__
 
 
-def _decompressed(file: BinaryIO, compression: ArtifactFormat | None) -> _Source:
+def decompressed(file: BinaryIO, compression: ArtifactFormat | None) -> Readable:
     if compression is ArtifactFormat.TAR_GZ:
         return gzip.GzipFile(fileobj=file)
     if compression is ArtifactFormat.TAR_ZST:
@@ -142,16 +156,10 @@ class _Unpacking:
         self._bytes = 0
         self._known = PurePosixPath()  # a folder that exists, with those above it
 
-    def unpack(self, source: _Forward) -> None:
+    def unpack(self, source: Forward) -> None:
         self._target.mkdir(mode=0o755)
-        count = 0
-        with tarfile.TarFile(fileobj=source) as tar:  # type: ignore[arg-type]
-            while (entry := tar.next()) is not None:
-                tar.members.clear()  # type: ignore[attr-defined]  # tarfile keeps them all
-                count += 1
-                if count > MOST_ENTRIES:
-                    raise ValueError(f"it has more than {MOST_ENTRIES} entries")
-                self._add(tar, entry)
+        for tar, entry in entries(source):
+            self._add(tar, entry)
 
     def _add(self, tar: tarfile.TarFile, entry: tarfile.TarInfo) -> None:
         path = _inside(entry.name)
@@ -211,10 +219,7 @@ class _Unpacking:
 
     def _take(self, size: int) -> None:
         self._bytes += size
-        try:
-            self._limit.check(self._bytes)
-        except Failed as error:
-            raise Failed(error.reason, f"{error}, unpacked") from error
+        self._limit.check(self._bytes)
 
 
 def _inside(name: str) -> PurePosixPath:

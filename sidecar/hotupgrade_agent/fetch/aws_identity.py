@@ -15,8 +15,8 @@ from urllib.parse import urlencode
 import msgspec
 
 from hotupgrade_agent.fetch.aws_signature import AwsCredentials
-from hotupgrade_agent.fetch.error_code import reason
 from hotupgrade_agent.fetch.outbound import DIRECT, Outbound
+from hotupgrade_agent.fetch.refusal import refusal_in
 from hotupgrade_api.http_url import HttpUrl
 
 ROLE, ROLE_TOKEN = "AWS_ROLE_ARN", "AWS_WEB_IDENTITY_TOKEN_FILE"
@@ -84,7 +84,7 @@ async def _get(url: str, headers: Mapping[str, str], outbound: Outbound) -> byte
     async with asyncio.timeout(SECONDS), outbound.get(where, headers) as response:
         status = response.head.status
         if status != 200:
-            why = await reason(response)
+            why = (await refusal_in(response)).why
             passes = status >= 500 or status in (408, 429) or why.endswith(PASSING)
             kind = OSError if passes else ValueError
             raise kind(f"cannot get AWS credentials: {where} answered {why}")

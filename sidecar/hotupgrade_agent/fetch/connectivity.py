@@ -1,4 +1,4 @@
-"""Checks before an upgrade whether the pod reaches the artifact's server.
+"""Checks before an upgrade whether the pod reaches the artifact's server, after its redirects.
 
 Only its answer shows that. A mesh's proxy in the pod accepts every connection, and then stays
 silent, ends it, or answers as a gateway that has no server.
@@ -8,21 +8,21 @@ import asyncio
 import platform
 import ssl
 
-from hotupgrade_agent.fetch.location import Location, file_for, locate
+from hotupgrade_agent.fetch.location import file_for, locate
 from hotupgrade_agent.fetch.outbound import Outbound, ProxyRefused
+from hotupgrade_agent.fetch.redirects import BadRedirect, Redirected
 from hotupgrade_agent.http.head import BadResponse
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_api import clock
-from hotupgrade_api.artifact import Artifact
-from hotupgrade_api.artifact_host import reached_first
-from hotupgrade_api.http_url import HttpUrl
+from hotupgrade_api.artifact import Artifact, digests_of
+from hotupgrade_api.artifact_host import Host, reached_first
 from hotupgrade_api.revision import revision_of
 
 TIMEOUT_SECONDS = 5.0  # the operator waits meanwhile, and asks again later
 LATE_SECONDS = 120.0  # how long an answer counts that came after that
 NO_SERVER = (502, 503, 504)
-HEADERS = {"Accept": "*/*", "Range": "bytes=0-0", "User-Agent": "hotupgrade"}
+HEADERS = {"Range": "bytes=0-0"}
 
 
 class HostCheck:
@@ -43,11 +43,17 @@ class HostCheck:
             location = locate(source, artifact.secret_ref, self._outbound)
         except Failed:
             return ""  # the fetch reports it
-        request = asyncio.create_task(_ask(location))
+        redirected = Redirected(location.url, location.outbound)
+        request = asyncio.create_task(_ask(redirected))
         self._late.add(request)
         request.add_done_callback(self._late.discard)
         await asyncio.wait([request], timeout=TIMEOUT_SECONDS)
         why = request.result() if request.done() else self._wait_longer(request, location.url)
+        if why and (url := redirected.led_to):
+            to = self._outbound.proxies.of(url) or url
+            return (
+                f"cannot connect to {Host(to.host, to.port)}, for a redirect to {url!s:.300}: {why}"
+            )
         return why and f"cannot connect to {host}: {why}"
 
     def _wait_longer(self, request: asyncio.Task[str], url: str) -> str:
@@ -61,19 +67,19 @@ class HostCheck:
         return "" if is_only_slow else f"no answer within {TIMEOUT_SECONDS:g} s"
 
     def _is_staged(self, artifact: Artifact) -> bool:
-        digests = [artifact.sha256, *(file.sha256 for file in artifact.platforms.values())]
-        has_file = any(digest and self._store.holds(digest) for digest in digests)
+        has_file = any(map(self._store.downloaded, digests_of(artifact)))
         return has_file or self._store.revision(revision_of(artifact)) is not None
 
 
-async def _ask(location: Location) -> str:
-    """Why the server has not answered; empty if it has. The fetch judges the answer."""
+async def _ask(request: Redirected) -> str:
+    """Why the server that has the file has not answered; empty if it has. The fetch judges the
+    answer."""
     try:
-        url = HttpUrl.parse(location.url)
-        async with location.outbound.get(url, HEADERS) as response:
+        async with request.get(HEADERS) as response:
             head = response.head
-    except ssl.SSLCertVerificationError:
+    except (ssl.SSLCertVerificationError, BadRedirect):
         return ""
     except (OSError, BadResponse, ProxyRefused, ValueError) as error:
         return str(error) or type(error).__name__
-    return f"the answer is {head.answer}" if head.status in NO_SERVER else ""
+    is_busy = bool(head.get("retry-after"))
+    return f"the answer is {head.answer}" if head.status in NO_SERVER and not is_busy else ""

@@ -7,10 +7,13 @@ import hashlib
 import logging
 import random
 import zlib
+from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 
 from hotupgrade_agent.fetch.download import CHUNK_BYTES, Download, DownloadError
-from hotupgrade_agent.fetch.retry import RetryPolicy
+from hotupgrade_agent.fetch.other_answer import SNIFFED_BYTES, other_answer, page_in
+from hotupgrade_agent.fetch.retry import RetryPolicy, Tries
 from hotupgrade_agent.fetch.size_limit import SizeLimit
 from hotupgrade_agent.upgrade.failure import Failed, reason_not_staged
 from hotupgrade_api import clock
@@ -20,45 +23,82 @@ from hotupgrade_api.http_url import without_secrets
 log = logging.getLogger("hotupgrade.agent")
 
 GZIP = ("gzip", "x-gzip")
-NOT_ENCODED = ("", "identity")
+GZIP_BITS = 16 + zlib.MAX_WBITS
+MOST_WRONG_DIGESTS = 3  # of transfers in parts, which may have put two files together
+
+
+class NotTheFile(Failed):
+    """The server has sent something else with status 200, such as its page for signing in."""
 
 
 async def fetch(download: Download, sha256: str | None, retries: RetryPolicy) -> None:
     """Retries until the file has this digest; None: any. Raises Failed with the last error."""
-    began, tries, wrong_digests = clock.monotonic(), 0, set[str]()
+    began, wrong_digests = clock.monotonic(), set[str]()
     while True:
-        tries += 1
+        got = await _transfer(download, retries, began)
+        if sha256 is None:
+            _check_answer(download, page_in)
+            return
+        if got == sha256 or await asyncio.to_thread(decompress, download, sha256):
+            return
+        _check_answer(download, other_answer)
+        is_certain = download.file.has_end or got in wrong_digests
+        wrong_digests.add(got)
+        if is_certain or len(wrong_digests) >= MOST_WRONG_DIGESTS:
+            came = f"{download.file.size} bytes, {download.media_type or 'no Content-Type'}"
+            why = f"{download.shown} ({came}): sha256 is {got}, the spec says {sha256}"
+            raise Failed(FailureReason.DIGEST_MISMATCH, why)
+        log.warning(
+            "%s: its sha256 is wrong after a transfer in parts; begins again", download.shown
+        )
+        download.restart()
+
+
+async def _transfer(download: Download, retries: RetryPolicy, began: float) -> str:
+    """The digest of the whole file. began: the time of the fetch's first request. Raises Failed."""
+    count, tries, furthest, since = 0, Tries(), 0, clock.monotonic()
+    while True:
+        count += 1
         try:
-            got = await download.resume(retries.total_seconds - (clock.monotonic() - began))
-            if sha256 in (None, got) or await asyncio.to_thread(decompress, download, sha256):
-                return
-            if download.file.has_end or got in wrong_digests:
-                why = f"{download.shown}: sha256 is {got}, the spec says {sha256}"
-                raise Failed(FailureReason.DIGEST_MISMATCH, why)
-            wrong_digests.add(got)
-            download.restart()
-            raise DownloadError("its sha256 is wrong after a transfer in parts", True)
+            return await download.resume(retries.total_seconds - (clock.monotonic() - began))
         except DownloadError as error:
-            why = without_secrets(str(error))
-            elapsed, jitter = clock.monotonic() - began, random.random()  # noqa: S311  (no secret)
-            pause = retries.pause(tries, elapsed, error.retry_after, jitter)
+            now, why, busy = clock.monotonic(), without_secrets(str(error)), error.busy
+            if download.file.size > furthest:
+                tries, furthest, since = Tries(), download.file.size, now
+            elif busy is None:
+                tries = Tries(tries.failed + 1, tries.busy, now - since)
+            if busy is not None:
+                tries = Tries(tries.failed, tries.busy + 1, now - since)
+            asked, jitter = busy.wait_seconds if busy else 0.0, random.random()  # noqa: S311
+            pause = retries.pause(tries, now - began, asked, jitter)
             if not error.is_temporary or pause is None:
-                often = f", tried {tries} times" if tries > 1 else ""
+                often = f", tried {count} times" if count > 1 else ""
                 why = f"cannot fetch {download.shown}{often}: {why}"
                 raise Failed(reason_not_staged(error.__cause__), why) from error
             log.warning("cannot fetch %s: %s; tries again in %.1f s", download.shown, why, pause)
         await asyncio.sleep(pause)
 
 
+def _check_answer(download: Download, judge: Callable[[bytes, str], str]) -> None:
+    """Raises NotTheFile and OSError."""
+    with download.partial.open("rb") as file:
+        start = file.read(SNIFFED_BYTES)
+    if download.file.encoding in GZIP:
+        with suppress(zlib.error):
+            start = zlib.decompressobj(wbits=GZIP_BITS).decompress(start, SNIFFED_BYTES)
+    if what := judge(start, download.media_type):
+        why = f"cannot fetch {download.shown}: in place of the file, the server sends {what}"
+        raise NotTheFile(FailureReason.FETCH_FAILED, why)
+
+
 def decompress(download: Download, sha256: str) -> bool:
     """Whether the decompressed file has this digest; it then replaces the compressed one. Raises
-    DownloadError for an unknown encoding, Failed if the file is too large, and OSError."""
-    if download.encoding in NOT_ENCODED:
+    Failed for an unknown encoding or if the file is too large, and OSError."""
+    if not (encoding := download.file.encoding):
         return False
-    if download.encoding not in GZIP:
-        raise DownloadError(
-            f"the server sends it with Content-Encoding {download.encoding:.50}", False
-        )
+    if encoding not in GZIP:
+        why = f"the server sends it with Content-Encoding {encoding:.50}"
+        raise Failed(FailureReason.FETCH_FAILED, f"cannot fetch {download.shown}: {why}")
     target = download.partial.with_name(f"decompressed-{download.partial.name}")
     try:
         if _decompress(download.partial, target, download.limit) != sha256:

@@ -104,7 +104,7 @@ class Outbound:
             writer.write(http_request.request(f"CONNECT {host}:{url.port}", headers))
             head = (await read_response(reader)).head
             if not 200 <= head.status < 300:
-                kind = OSError if head.status >= 500 else ProxyRefused
+                kind = OSError if head.status >= 500 or head.status == 429 else ProxyRefused
                 raise kind(f"the proxy {proxy.authority} answered {head.answer}")
             await writer.start_tls(self._context(access), server_hostname=url.host)
         except BaseException:

@@ -2,32 +2,49 @@
 
 from dataclasses import dataclass
 
+MOST_DOUBLINGS = 5
 MOST_BACK_OFF_SECONDS = 30.0
-MOST_RETRY_AFTER_SECONDS = 60.0
+MOST_DOUBLINGS_IF_BUSY = 3  # with longer pauses, a busy server's free slots would stay unused
+SHARE_AFTER_PROGRESS = 0.1  # of the first pause
+
+
+@dataclass(frozen=True)
+class Tries:
+    """What a fetch has tried since it last got further into the file."""
+
+    failed: int = 0
+    busy: int = 0  # besides these: the server was busy
+    seconds: float = 0.0
 
 
 @dataclass(frozen=True)
 class RetryPolicy:
-    tries: int
+    tries: int  # in a row that bring no further part of the file
     first_pause_seconds: float = 1.0  # doubled after each further try
     total_seconds: float = 1800.0
     image_seconds: float = 0.0  # how long to wait for a container with the artifact's image
+    busy_seconds: float = 0.0  # for so long, a busy server's answers use up no try
 
-    def pause(self, tries: int, elapsed: float, retry_after: float, jitter: float) -> float | None:
+    def pause(self, tries: Tries, elapsed: float, asked: float, jitter: float) -> float | None:
         """Seconds until the next try; None if there is none.
 
-        tries, elapsed: tries and seconds so far. retry_after: the server's Retry-After in seconds,
-        or 0. jitter: a random number from 0 to 1, so that the pods of an upgrade, which fail at the
-        same moment, do not all retry at the same moment.
+        elapsed: seconds since the first try. asked: how long the server wants to be left alone.
+        jitter: a random number from 0 to 1, so that the pods of an upgrade, which fail at the same
+        moment, do not all retry at the same moment.
         """
-        back_off = min(self.first_pause_seconds * 2 ** (tries - 1), MOST_BACK_OFF_SECONDS)
-        seconds = min(retry_after, MOST_RETRY_AFTER_SECONDS) + back_off * (1 + jitter) / 2
-        is_last = tries >= self.tries or elapsed + seconds >= self.total_seconds
+        is_patient = tries.seconds < self.busy_seconds
+        used = tries.failed + (0 if is_patient else tries.busy)
+        doublings = max(min(tries.busy - 1, MOST_DOUBLINGS_IF_BUSY), min(used - 1, MOST_DOUBLINGS))
+        factor = 2**doublings if doublings >= 0 else SHARE_AFTER_PROGRESS
+        back_off = min(self.first_pause_seconds * factor, MOST_BACK_OFF_SECONDS)
+        seconds = asked + back_off * (1 + jitter) / 2
+        asks_too_much = asked > max(self.busy_seconds - tries.seconds, back_off)
+        is_last = used >= self.tries or asks_too_much or elapsed + seconds >= self.total_seconds
         return None if is_last else seconds
 
 
 # The first failed pod rolls the revision back everywhere: a source may be down for a minute.
-AGENT_RETRIES = RetryPolicy(tries=7, image_seconds=600.0)
+AGENT_RETRIES = RetryPolicy(tries=7, image_seconds=600.0, busy_seconds=300.0)
 # The kubelet restarts boot, with its own back-off, and shows the reason. The container with the
 # image has ended before.
-BOOT_RETRIES = RetryPolicy(tries=3)
+BOOT_RETRIES = RetryPolicy(tries=3, busy_seconds=180.0)

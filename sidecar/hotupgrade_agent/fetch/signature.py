@@ -5,7 +5,7 @@ import asyncio
 
 from hotupgrade_agent.fetch import cosign
 from hotupgrade_agent.fetch.download import Download, DownloadError
-from hotupgrade_agent.fetch.file_fetch import fetch
+from hotupgrade_agent.fetch.file_fetch import NotTheFile, fetch
 from hotupgrade_agent.fetch.location import Location
 from hotupgrade_agent.fetch.retry import RetryPolicy
 from hotupgrade_agent.fetch.size_limit import SizeLimit
@@ -31,27 +31,35 @@ def was_checked(artifact: Artifact, store: Store) -> bool:
 async def check_signature(
     artifact: Artifact, location: Location, sha256: str, store: Store, retries: RetryPolicy
 ) -> None:
-    """sha256: of the file. Raises Failed."""
+    """sha256: of the file. Raises Failed and OSError."""
     if artifact.signature is None:
         return
-    where, raw = await _signature_file(location, store, retries)
     key, secret = artifact.signature.cosign.key, artifact.secret_ref
-    values = read_secret(location.outbound.secrets / secret.name) if secret else {}
-    if key not in values:
-        name = secret.name if secret else "of spec.artifact.secretRef"
-        raise _unverified(location, f"Secret {name} has no key {key}")
-    try:
-        check = cosign.Check(values[key], cosign.signature_in(raw), sha256)
-    except ValueError as error:
-        raise _unverified(location, f"cannot read {where.shown}: {error}") from error
-    if problem := await asyncio.to_thread(cosign.problem_of, check):
-        raise _unverified(location, f"{where.shown}, key {key}: {problem}")
+
+    async def problem_of(raw: bytes, shown: str) -> str:
+        values = read_secret(location.outbound.secrets / secret.name) if secret else {}
+        if key not in values:
+            name = secret.name if secret else "of spec.artifact.secretRef"
+            return f"Secret {name} has no key {key}"
+        try:
+            check = cosign.Check(values[key], cosign.signature_in(raw), sha256)
+        except ValueError as error:
+            return f"cannot read {shown}: {error}"
+        problem = await asyncio.to_thread(cosign.problem_of, check)
+        return problem and f"{shown}, key {key}: {problem}"
+
+    if (kept := store.signature(sha256)) and not await problem_of(kept, "the stored signature"):
+        return
+    where, raw = await _signature_file(location, store, retries)
+    if problem := await problem_of(raw, where.shown):
+        raise _unverified(location, problem)
+    store.write_signature(sha256, raw)
 
 
 async def _signature_file(
     location: Location, store: Store, retries: RetryPolicy
 ) -> tuple[Location, bytes]:
-    missing = []
+    missing, page = [], None
     for suffix in SUFFIXES:
         where = location.beside(suffix)
         partial = store.partial("signature")
@@ -59,6 +67,8 @@ async def _signature_file(
         try:
             await fetch(Download(where.url, partial, limit, where.outbound), None, retries)
             return where, partial.read_bytes()
+        except NotTheFile as error:  # some servers answer every unknown path with a page
+            page = error
         except Failed as error:
             cause = error.__cause__
             if not isinstance(cause, DownloadError) or cause.status not in MISSING:
@@ -66,7 +76,7 @@ async def _signature_file(
             missing.append(f"{where.shown}: {cause}")
         finally:
             partial.unlink(missing_ok=True)
-    raise _unverified(location, f"there is no signature at {' or '.join(missing)}")
+    raise page or _unverified(location, f"there is no signature at {' or '.join(missing)}")
 
 
 def _unverified(location: Location, why: str) -> Failed:

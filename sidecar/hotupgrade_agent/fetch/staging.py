@@ -2,13 +2,15 @@
 
 import asyncio
 import os
+from collections.abc import Callable
 from pathlib import Path, PurePosixPath
 
 from hotupgrade_agent.fetch.download import Download
 from hotupgrade_agent.fetch.file_fetch import fetch
+from hotupgrade_agent.fetch.file_kind import START_BYTES, is_packed
 from hotupgrade_agent.fetch.folder_digest import program_digest
 from hotupgrade_agent.fetch.image_copy import stage_copy
-from hotupgrade_agent.fetch.location import File, file_for, locate
+from hotupgrade_agent.fetch.location import File, Location, file_for, locate
 from hotupgrade_agent.fetch.outbound import DIRECT, Outbound
 from hotupgrade_agent.fetch.recorded_program import recorded_program
 from hotupgrade_agent.fetch.retry import RetryPolicy
@@ -16,8 +18,9 @@ from hotupgrade_agent.fetch.size_limit import SizeLimit
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade.failure import Failed, reason_not_staged
 from hotupgrade_api.agent_messages import FailureReason
-from hotupgrade_api.artifact import ARCHIVES, Artifact
+from hotupgrade_api.artifact import ARCHIVES, Artifact, ArtifactFormat
 from hotupgrade_api.launcher_commands import Program
+from hotupgrade_api.revision import revision_of
 
 
 async def stage(
@@ -26,8 +29,8 @@ async def stage(
     """The verified file or folder, as a path relative to the store's root, and what it replaces.
     What is already on the store is not fetched again.
 
-    Raises Failed: FetchFailed, ArtifactTooLarge, StoreFull, DigestMismatch, NotHotCapable or
-    Unsupported.
+    Raises Failed: FetchFailed, ArtifactTooLarge, StoreFull, DigestMismatch, VerificationFailed,
+    NotHotCapable or Unsupported.
     """
     if fields := unsupported(artifact):
         raise Failed(
@@ -39,40 +42,89 @@ async def stage(
     wanted = file_for(artifact, os.uname().machine)
     if artifact.signature is not None:  # also if it is staged: maybe the spec required none before
         await _check_signature(artifact, wanted, store, retries, outbound)
-    is_archive = artifact.format in ARCHIVES
-    if is_archive and (program := await asyncio.to_thread(recorded_program, artifact, store)):
-        return program
     sha256 = wanted.sha256
-    target = store.blob(sha256, name)
-    if not (target.exists() and await asyncio.to_thread(program_digest, target) == sha256):
-        location = locate(wanted.source, artifact.secret_ref, outbound)
-        partial = store.partial(sha256)
-        limit = SizeLimit(artifact.size_limit_bytes, store.room_bytes())
-        try:
-            await fetch(Download(location.url, partial, limit, location.outbound), sha256, retries)
-            if is_archive:
-                return await _unpacked(partial, artifact, store)
-            await asyncio.to_thread(store.add, partial, target)
-        except OSError as error:
-            why = f"cannot stage {location.shown}: {error}"
-            raise Failed(reason_not_staged(error), why) from error
-        finally:
-            partial.unlink(missing_ok=True)
-    file = str(target.relative_to(store.root))
-    return Program(file=file, sha256=sha256, replaces=artifact.replaces)
+    record = store.revision(revision_of(artifact))
+    was_unpacked = record is not None and record.program.sha256 != sha256
+    if was_unpacked and (program := await asyncio.to_thread(recorded_program, artifact, store)):
+        return program
+    file = store.blob(sha256, name)
+    try:
+        if not await asyncio.to_thread(_find, sha256, file, store):
+            location = locate(wanted.source, artifact.secret_ref, outbound)
+            await _download(location, sha256, file, artifact, store, retries)
+        if _needs_unpacking(file, artifact):
+            return await _unpacked(file, artifact, store)
+    except OSError as error:
+        why = f"cannot stage the file with sha256 {sha256}: {error}"
+        raise Failed(reason_not_staged(error), why) from error
+    return _program(file, artifact, store)
+
+
+def _find(sha256: str, target: Path, store: Store) -> bool:
+    """Whether the store has the intact file. If so, it also gets the target's name."""
+    found = target if target.exists() else store.downloaded(sha256)
+    if found is None or program_digest(found) != sha256:
+        return False
+    if found != target:
+        target.hardlink_to(found)
+    return True
+
+
+async def _download(
+    location: Location,
+    sha256: str,
+    target: Path,
+    artifact: Artifact,
+    store: Store,
+    retries: RetryPolicy,
+) -> None:
+    partial = store.partial(sha256)
+    limit = SizeLimit(artifact.size_limit_bytes, store.room_bytes())
+    try:
+        await fetch(Download(location.url, partial, limit, location.outbound), sha256, retries)
+        await asyncio.to_thread(store.add, partial, target)
+    finally:
+        partial.unlink(missing_ok=True)
+
+
+def _needs_unpacking(file: Path, artifact: Artifact) -> bool:
+    if artifact.format is not ArtifactFormat.AUTO:
+        return artifact.format in ARCHIVES
+    with file.open("rb") as content:
+        return is_packed(content.read(START_BYTES), artifact.replaces)
 
 
 async def _unpacked(archive: Path, artifact: Artifact, store: Store) -> Program:
-    # Imported here: most artifacts are files.
-    from hotupgrade_agent.fetch.folder_staging import stage_folder  # noqa: PLC0415
-
+    """The archive stays on the store: another pod can verify only that."""
     wanted = True
     try:
-        return await asyncio.to_thread(
-            stage_folder, archive, artifact.format, artifact, store, lambda: wanted
-        )
+        return await asyncio.to_thread(_unpack, archive, artifact, store, lambda: wanted)
     finally:
         wanted = False  # after a rollback nobody waits for the thread
+
+
+def _unpack(archive: Path, artifact: Artifact, store: Store, wanted: Callable[[], bool]) -> Program:
+    # Imported here: a file that is not packed needs no memory for them.
+    from hotupgrade_agent.fetch.folder_staging import stage_folder  # noqa: PLC0415
+    from hotupgrade_agent.fetch.packed_program import take_program  # noqa: PLC0415
+
+    if artifact.format in ARCHIVES:
+        return stage_folder(archive, artifact.format, artifact, store, wanted)
+    partial = store.partial(os.urandom(8).hex())  # a cancelled step may still write to its own
+    limit = SizeLimit(artifact.size_limit_bytes, store.room_bytes(), is_unpacked=True)
+    try:
+        sha256 = take_program(archive, artifact.replaces, partial, limit, wanted)
+        target = store.blob(sha256, archive.name)
+        if not _find(sha256, target, store):  # another archive may have had the same program
+            store.add(partial, target)
+    finally:
+        partial.unlink(missing_ok=True)
+    return _program(target, artifact, store)
+
+
+def _program(blob: Path, artifact: Artifact, store: Store) -> Program:
+    file = str(blob.relative_to(store.root))
+    return Program(file=file, sha256=blob.parent.name, replaces=artifact.replaces)
 
 
 def unsupported(artifact: Artifact) -> list[str]:
@@ -90,4 +142,8 @@ async def _check_signature(
 
     if not was_checked(artifact, store):
         location = locate(wanted.source, artifact.secret_ref, outbound)
-        await check_signature(artifact, location, wanted.sha256, store, retries)
+        try:
+            await check_signature(artifact, location, wanted.sha256, store, retries)
+        except OSError as error:
+            why = f"cannot check the signature of {location.shown}: {error}"
+            raise Failed(reason_not_staged(error), why) from error

@@ -5,7 +5,7 @@ import pytest
 from hotupgrade_agent.fetch.partial_file import PartialFile
 from hotupgrade_agent.http import head as http_head
 
-HAD = PartialFile(size=100, total=300, etag='"1"')
+HAD = PartialFile(size=100, total=300)
 
 
 def head(status: int, *fields: str) -> http_head.Head:
@@ -16,12 +16,11 @@ def head(status: int, *fields: str) -> http_head.Head:
     ("had", "headers"),
     [
         (PartialFile(), {}),
-        (PartialFile(size=100), {}),
-        (HAD, {"Range": "bytes=100-", "If-Range": '"1"'}),
-        (PartialFile(size=100, in_parts=True), {"Range": "bytes=100-"}),
+        (PartialFile(size=100), {"Range": "bytes=100-"}),
+        (HAD, {"Range": "bytes=100-299"}),
     ],
 )
-def test_the_rest_is_asked_for_where_it_can_be_known(
+def test_the_rest_is_asked_for_up_to_its_last_byte(
     had: PartialFile, headers: dict[str, str]
 ) -> None:
     assert had.headers() == headers
@@ -32,10 +31,10 @@ def test_the_rest_is_asked_for_where_it_can_be_known(
     [
         (HAD, ["Content-Range: bytes 100-299/300"], 100),
         (HAD, ["content-range: Bytes 100-149/*"], 100),
-        (HAD, ["Content-Range: bytes 100-149/300", 'ETag: "1"'], 100),
-        (HAD, ["Content-Range: bytes 100-149/300", 'ETag: "2"'], None),
+        (HAD, ["Content-Range: bytes 100-149/300", 'ETag: "2"'], 100),
+        (HAD, ["Content-Range: bytes 100-149/300", "Content-Encoding: gzip"], None),
         (HAD, ["Content-Range: bytes 100-149/301"], None),
-        (HAD, ["Content-Range: bytes 0-149/300"], None),
+        (HAD, ["Content-Range: bytes 50-149/300"], None),
         (HAD, ["Content-Type: multipart/byteranges; boundary=x"], None),
         (PartialFile(), ["Content-Range: bytes 0-49/300"], 0),
         (PartialFile(), ["Content-Range: bytes 50-99/300"], None),
@@ -52,8 +51,11 @@ def test_a_part_is_taken_where_it_is_the_next_one(
 @pytest.mark.parametrize(
     ("fields", "file"),
     [
-        (["Content-Length: 300", 'ETag: "2"'], PartialFile(0, 300, '"2"', has_end=True)),
-        (["Transfer-Encoding: chunked", 'ETag: W/"2"'], PartialFile(has_end=True)),
+        (
+            ["Content-Length: 300", "Content-Encoding: GZIP"],
+            PartialFile(0, 300, "gzip", has_end=True),
+        ),
+        (["Transfer-Encoding: chunked", "Content-Encoding: identity"], PartialFile(has_end=True)),
         ([], PartialFile()),
     ],
 )

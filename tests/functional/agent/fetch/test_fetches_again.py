@@ -27,13 +27,14 @@ class Faltering:
     """Serves a body; before that each of the faults once: a status, with its reason where that is
     another one, or what befalls the answer.
 
-    etag: it can tell whether the body is the same, and resumes then."""
+    ranges: it sends the rest if it is asked for that."""
 
-    def __init__(self, body: bytes, *faults: int | str | tuple[int, str], etag: str = "") -> None:
+    def __init__(
+        self, body: bytes, *faults: int | str | tuple[int, str], ranges: bool = False
+    ) -> None:
         left, ended = list(faults), threading.Event()
         asked: list[str] = []  # from which byte on, by each request
-        self.asked, self.etag, self._ended = asked, etag, ended
-        outer = self
+        self.asked, self._ended = asked, ended
 
         class Handler(http.server.BaseHTTPRequestHandler):
             def do_GET(self) -> None:
@@ -49,12 +50,10 @@ class Faltering:
                     self._answer(fault)
 
             def _answer(self, fault: str) -> None:
-                known = outer.etag and self.headers.get("If-Range") == outer.etag
-                start = int(re.findall(r"\d+", asked[-1])[0]) if known else 0
+                start = int(re.findall(r"\d+", asked[-1])[0]) if ranges and asked[-1] else 0
                 self.send_response(206 if start else 200)
-                self.send_header("ETag", outer.etag)
                 self.send_header("Content-Length", str(len(body) - start))
-                first = 0 if fault == OTHER_RANGE else start
+                first = 1 if fault == OTHER_RANGE else start
                 self.send_header("Content-Range", f"bytes {first}-{len(body) - 1}/{len(body)}")
                 self.end_headers()
                 self.wfile.write(body[start : (start + len(body)) // 2 if fault == CUT else None])
@@ -97,7 +96,7 @@ async def test_hiccup_is_waited_out(fault: int | str, tmp_path: Path) -> None:
     store = Store(tmp_path, 1 << 30)
     with Faltering(BODY, fault, fault) as source:
         program = await stage(artifact(source.url), store, QUICK)
-        assert source.asked == ["", "", ""]
+        assert len(source.asked) == 3
     assert (store.root / program.file).read_bytes() == BODY
 
 
@@ -144,7 +143,7 @@ def test_step_that_never_succeeds_ends_the_upgrade_and_says_why(tmp_path: Path) 
     app = [str(go_server("v1")), f"127.0.0.1:{port}"]
     with Faltering(file.read_bytes()) as source, Pod(tmp_path, app) as pod:
         until("the server listens", lambda: listens("127.0.0.1", port))
-        (pod.store / "revisions" / f"{revision(file)}.json").mkdir()
+        (pod.store / "revisions" / f"{revision(file)}.json.partial").mkdir()
         pod.upgrade("r2", source.url, file)
         progress = pod.finished("u-r2")
         assert (progress["state"], progress["reason"]) == ("failed", "StoreFull"), progress
@@ -152,7 +151,7 @@ def test_step_that_never_succeeds_ends_the_upgrade_and_says_why(tmp_path: Path) 
 
 
 async def test_patience_ends_with_the_last_error_and_how_often_it_was_tried(tmp_path: Path) -> None:
-    with Faltering(BODY, 500, CUT, 429, 503) as source:
+    with Faltering(BODY, 500, HANG_UP, 429, 503) as source:
         with pytest.raises(Failed, match="tried 4 times: 503 Service Unavailable"):
             await stage(artifact(source.url), Store(tmp_path, 1 << 30), QUICK)
         assert len(source.asked) == 4
@@ -164,19 +163,39 @@ async def test_retries_end_in_time_if_the_source_does_not_respond(tmp_path: Path
         await stage(artifact(source.url), Store(tmp_path, 1 << 30), retries)
 
 
-async def test_rest_of_a_cut_body_is_asked_for_where_the_source_can_tell_it(tmp_path: Path) -> None:
+async def test_rest_of_a_cut_body_is_asked_for_after_each_error(tmp_path: Path) -> None:
     store = Store(tmp_path, 1 << 30)
-    with Faltering(BODY, CUT, 503, CUT, etag='"1"') as source:
+    with Faltering(BODY, CUT, 503, CUT, ranges=True) as source:
         program = await stage(artifact(source.url), store, QUICK)
     half, most = len(BODY) // 2, len(BODY) * 3 // 4
-    assert source.asked == ["", f"bytes={half}-", f"bytes={half}-", f"bytes={most}-"]
+    assert source.asked == ["", *(f"bytes={at}-{len(BODY) - 1}" for at in (half, half, most))]
     assert (store.root / program.file).read_bytes() == BODY
 
 
-@pytest.mark.parametrize("fault", [OTHER_RANGE, 416])
+@pytest.mark.parametrize("fault", [OTHER_RANGE, 416, 501])
 async def test_rest_that_is_none_is_not_taken_for_it(fault: int | str, tmp_path: Path) -> None:
     store = Store(tmp_path, 1 << 30)
-    with Faltering(BODY, CUT, fault, etag='"1"') as source:
+    with Faltering(BODY, CUT, fault, ranges=True) as source:
         program = await stage(artifact(source.url), store, QUICK)
-    assert source.asked == ["", f"bytes={len(BODY) // 2}-", ""]
+    assert source.asked == ["", f"bytes={len(BODY) // 2}-{len(BODY) - 1}", ""]
     assert (store.root / program.file).read_bytes() == BODY
+
+
+async def test_tries_that_bring_a_further_part_are_not_counted(tmp_path: Path) -> None:
+    faults: list[int | str] = [500, 500, CUT]
+    with Faltering(BODY, *faults * 4, ranges=True) as source:
+        await stage(artifact(source.url), Store(tmp_path, 1 << 30), QUICK)
+    assert len(source.asked) == 13
+
+
+async def test_tries_that_bring_the_same_part_again_are_counted(tmp_path: Path) -> None:
+    with Faltering(BODY, *[CUT] * 9) as source, pytest.raises(Failed, match="tried 5 times"):
+        await stage(artifact(source.url), Store(tmp_path, 1 << 30), QUICK)
+
+
+@pytest.mark.parametrize("status", [429, 503])
+async def test_busy_server_uses_up_no_try(status: int, tmp_path: Path) -> None:
+    patient = RetryPolicy(tries=2, first_pause_seconds=0.001, busy_seconds=600)
+    with Faltering(BODY, *[status] * 12) as source:
+        await stage(artifact(source.url), Store(tmp_path, 1 << 30), patient)
+    assert len(source.asked) == 13

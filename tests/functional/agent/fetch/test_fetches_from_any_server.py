@@ -63,6 +63,10 @@ def rest(head: bytes) -> bytes:
     return part(head, len(FILE))
 
 
+def only_rest(head: bytes) -> bytes:
+    return rest(head) if start_of(head) else b""
+
+
 def part_without_total(head: bytes) -> bytes:
     if start_of(head) >= len(FILE):
         return answer(b"no such range", status="416 Range Not Satisfiable")
@@ -81,6 +85,7 @@ def always(said: bytes) -> Answering:
 ALL = always(answer(FILE))
 CHUNKED = OK + b"Transfer-Encoding: chunked\r\n\r\n"
 OTHER = answer(b"another file".ljust(len(FILE)))
+PAGE = b"<!DOCTYPE html>\n<title>Sign in</title>\n"
 SERVERS: dict[str, list[Answering]] = {  # one answer after the other; the last one again and again
     "parts, asked for or not": [lambda head: part(head, 70_000)],
     "parts of an unknown length": [part_without_total],
@@ -92,11 +97,25 @@ SERVERS: dict[str, list[Answering]] = {  # one answer after the other; the last 
     "parts of what broke off": [always(cut(ETAG)), lambda head: part(head, 70_000)],
     "all, asked for the rest": [always(cut(ETAG)), ALL],
     "a refusal, asked for the rest": [always(cut(ETAG)), always(answer(b"", status="403 No")), ALL],
-    "a part of another file": [
+    "the rest from a replica with its own ETag": [
         always(cut(ETAG)),
-        lambda head: part(head, 70_000, 'ETag: "2"'),
-        ALL,
+        lambda head: part(head, len(FILE), 'ETag: "2"') if start_of(head) else b"",
     ],
+    "the rest, with an ETag without quotes": [always(cut("ETag: 0a1b")), only_rest],
+    "the rest, only if its last byte is named": [
+        always(cut()),
+        lambda head: only_rest(head) if b"-299999\r\n" in head else cut(),
+    ],
+    "a rate limit, asked for the rest": [
+        always(cut()),
+        always(answer(b"", "Retry-After: 0", status="403 Forbidden")),
+        only_rest,
+    ],
+    "a wrong part, and then each response cut off": [
+        always(cut().replace(FILE[:9], b"x" * 9)),
+        lambda head: rest(head)[:20_000],
+    ],
+    "called a page, and not": [always(answer(FILE, "Content-Type: text/html"))],
     "a rest that does not fit": [always(cut(ETAG).replace(FILE[:9], b"x" * 9)), rest, ALL],
     "the end of it only": [always(cut()), ALL],
     "chunks": [always(CHUNKED + b"%x\r\n" % len(FILE) + FILE + b"\r\n0\r\n\r\n")],
@@ -129,6 +148,15 @@ async def test_file_comes_in_any_way_that_http_allows(server: str, tmp_path: Pat
             "FetchFailed: .* sends it with Content-Encoding",
         ),
         (answer(gzip.compress(bytes(1 << 20)), "Content-Encoding: gzip"), "ArtifactTooLarge: "),
+        (answer(PAGE), "FetchFailed: .* an HTML page"),
+        (answer(gzip.compress(PAGE), "Content-Encoding: gzip"), "FetchFailed: .* an HTML page"),
+        (OK + b"\r\n" + PAGE, "FetchFailed: .* an HTML page"),
+        (answer(b'{"id": 1}'), "FetchFailed: .* a JSON document: .* application/octet-stream"),
+        (answer(FILE[1:], "Content-Type: text/html"), r"DigestMismatch: .*299999 bytes, text/html"),
+        (
+            answer(b"", "Retry-After: 3600", status="429 Slow"),
+            "FetchFailed: .*/file: 429 Slow, and the server asks to wait 3600 s",
+        ),
         (cut(), "FetchFailed: .* 200000 bytes too early"),
         (answer(b"", "Location: /", status="302 Found"), "FetchFailed: .* redirected 11 times"),
     ],
@@ -170,7 +198,8 @@ async def test_password_is_for_its_own_server_and_for_no_message(tmp_path: Path)
         async with serving(lambda _: next(turns)) as source:
             url = source.url.replace("//", "//me:secret@") + "/a b?secret"
             said = await fetched(tmp_path, url)
-    assert said == f"FetchFailed: cannot fetch {source.url}/a b: 403 see http://docs/"
+    where = f"{source.url}/a b (redirected to {other.url}/there)"
+    assert said == f"FetchFailed: cannot fetch {where}: 403 see http://docs/"
     assert source.headers("Authorization") == ["Basic bWU6c2VjcmV0"] * 2
     assert other.headers("Authorization") == [""]
 

@@ -99,3 +99,23 @@ def test_staged_artifact_needs_no_host(pod: Pod) -> None:
 
 def test_another_pods_agent_tries_nothing(pod: Pod) -> None:
     assert reach(pod, "http://127.0.0.1:1/x", pod_uid="another")[0] == 409
+
+
+def redirect(to: str) -> Callable[[], bytes]:
+    return f"HTTP/1.1 302 Found\r\nLocation: {to}\r\n\r\n".encode
+
+
+def test_host_of_a_redirect_must_answer_too(pod: Pod) -> None:
+    with Artifacts({}) as host, accepting(redirect(f"{host.url}/x")) as first:
+        assert reach(pod, f"http://{first}/x") == (200, {})
+    shut = f"127.0.0.1:{free_port()}"
+    with accepting(redirect(f"http://{shut}/y?signature=secret")) as first:
+        said = reach(pod, f"http://{first}/x")[1]["error"]
+    assert said.startswith(f"cannot connect to {shut}, for a redirect to http://{shut}/y: ")
+
+
+def test_busy_host_and_one_with_a_bad_redirect_are_reached(pod: Pod) -> None:
+    busy = b"HTTP/1.1 503 Service Unavailable\r\nRetry-After: 1\r\n\r\n"
+    for answer in (lambda: busy, redirect("/again"), redirect("ftp://127.0.0.1/x")):
+        with accepting(answer) as address:
+            assert reach(pod, f"http://{address}/x") == (200, {})

@@ -109,7 +109,7 @@ async def test_file_with_a_signature_by_the_key_is_staged(
         (signed(b"another file"), "URL/web.sig, key cosign.pub: the signature is not one of this"),
         (signed(key=OTHER), "the signature is not one of this file by this key"),
         ("AAAA", "the signature is not one of this file by this key"),
-        ("<html>", "cannot read URL/web.sig: "),
+        ("<key>", "cannot read URL/web.sig: "),
         ('{"dsseEnvelope": {}}', "cannot read URL/web.sig: it has no signature of a file"),
         ('{"messageSignature": 7}', "cannot read URL/web.sig: Expected `object`"),
         (
@@ -117,7 +117,7 @@ async def test_file_with_a_signature_by_the_key_is_staged(
             "there is no signature at URL/web.sigstore.json: 404 Not Found or URL/web.sig: 404 Not",
         ),
     ],
-    ids=["other file", "other key", "garbage", "page", "attestation", "other JSON", "none"],
+    ids=["other file", "other key", "garbage", "text", "attestation", "other JSON", "none"],
 )
 async def test_file_without_such_a_signature_is_not_even_fetched(
     signature: str | None, why: str, tmp_path: Path
@@ -152,7 +152,8 @@ async def test_file_that_was_staged_unsigned_is_checked_and_a_checked_one_is_not
     secret(tmp_path, cosign_pub=pem(KEY.public_key()))
     store, wanted = Store(tmp_path / "s", 1 << 30), artifact("http://127.0.0.1:1")
     outbound = Outbound(Proxies(), secrets=tmp_path / "secrets")
-    assert (await fetched(tmp_path, {".sig": signed().encode()}))[0] == "staged"
+    async with serving(lambda _: answer(FILE)) as server:
+        await stage(replace(artifact(server.url), signature=None), store, QUICK, outbound)
     with pytest.raises(Failed, match=r"web\.sigstore\.json"):
         await stage(wanted, store, QUICK, outbound)
     # The agent writes this record after it has staged a revision.
@@ -168,10 +169,32 @@ async def test_archive_that_was_staged_unsigned_is_checked(tmp_path: Path) -> No
     outbound = Outbound(Proxies(), secrets=tmp_path / "secrets")
     wanted = replace(artifact("http://127.0.0.1:1"), format=ArtifactFormat.TAR_GZ)
     unsigned = replace(wanted, signature=None)
-    (store.root / "unpacked").write_bytes(FILE)
-    program = Program(file="unpacked", sha256=hashlib.sha256(FILE).hexdigest(), replaces="")
+    (store.root / "unpacked").write_bytes(b"")
+    program = Program(file="unpacked", sha256=hashlib.sha256(b"").hexdigest(), replaces="")
     record = RevisionRecord(revision=revision_of(unsigned), program=program, artifact=unsigned)
     store.write_revision(record)
     assert await stage(unsigned, store, QUICK, outbound) == program
     with pytest.raises(Failed, match=r"web\.sigstore\.json"):
         await stage(wanted, store, QUICK, outbound)
+
+
+async def test_page_in_place_of_a_signature_is_no_sign_of_an_attack(tmp_path: Path) -> None:
+    secret(tmp_path, cosign_pub=pem(KEY.public_key()))
+    page = b"<html><title>Sign in</title>"
+    said, _ = await fetched(tmp_path, {".sigstore.json": page, ".sig": page})
+    assert said.startswith("FetchFailed: cannot fetch URL/web.sig: in place of the file")
+    said, _ = await fetched(tmp_path, {".sigstore.json": page, ".sig": signed().encode()})
+    assert said == "staged"
+
+
+async def test_stored_signature_needs_no_server_and_is_verified_again(tmp_path: Path) -> None:
+    secret(tmp_path, cosign_pub=pem(KEY.public_key()))
+    signature = signed().encode()
+    await fetched(tmp_path, {".sig": signature})
+    store, sha256 = Store(tmp_path / "s", 1 << 30), hashlib.sha256(FILE).hexdigest()
+    assert store.signature(sha256) == signature
+    assert store.downloaded(sha256) == store.blob(sha256, "program")
+    said, server = await fetched(tmp_path, {})
+    assert (said, server.targets) == ("staged", [])
+    store.write_signature(sha256, signed(key=OTHER).encode())
+    assert (await fetched(tmp_path, {}))[0].startswith("VerificationFailed: ")

@@ -81,7 +81,10 @@ def test_store_makes_room_for_the_next_by_dropping_what_was_rejected(tmp_path: P
     # Of the launcher, and of one artifact and a half.
     room = (go_server("v2").stat().st_size + PADDING) * 3 // 2
     env = {"HOTUPGRADE_STORE_LIMIT_BYTES": str(room * 10 // 8)}
-    with Artifacts({**bad, "good": good}) as artifacts, running(tmp_path / "pod", **env) as pod:
+    huge = tmp_path / "huge"
+    huge.write_bytes(bytes(room))
+    files = {**bad, "good": good, "huge": huge}
+    with Artifacts(files) as artifacts, running(tmp_path / "pod", **env) as pod:
         for name, file in bad.items():
             pod.upgrade(name, f"{artifacts.url}/{name}", file)
             progress = pod.finished(f"u-{name}")
@@ -91,7 +94,10 @@ def test_store_makes_room_for_the_next_by_dropping_what_was_rejected(tmp_path: P
         assert progress["state"] == "committed", progress
         pod.upgrade("b1", f"{artifacts.url}/b1", bad["b1"], id="again")
         progress = pod.finished("again")
-        assert progress["reason"] == "StoreFull", "what serves is not dropped"
+        assert progress["reason"] == "NotHotCapable", "what serves stays, and a new pod has room"
+        assert "agent.storeLimitBytes" in progress["message"]
+        pod.upgrade("huge", f"{artifacts.url}/huge", huge)
+        assert pod.finished("u-huge")["reason"] == "StoreFull", "a new pod has no room either"
         assert pod.status()["committedRevision"] == revision(good)
 
 

@@ -13,7 +13,6 @@ import pytest
 from hotupgrade_agent.fetch.retry import RetryPolicy
 from hotupgrade_agent.fetch.staging import stage
 from hotupgrade_agent.store import Store
-from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_api.artifact import Artifact, ArtifactFormat, HttpSource, Source
 from hotupgrade_api.image_copy import SET_BY_POD
 from hotupgrade_api.revision import revision_of
@@ -121,7 +120,7 @@ def test_folder_is_not_run_by_another_program_than_that_of_its_image(
         app.serves("3")
 
 
-async def test_archive_is_fetched_again_only_if_its_folder_changed(tmp_path: Path) -> None:
+async def test_archive_is_unpacked_again_only_if_its_folder_changed(tmp_path: Path) -> None:
     (tmp_path / "app").mkdir()
     (tmp_path / "app/file").write_text("1")
     archive, store = packed(tmp_path / "app"), Store(tmp_path / "store", 1 << 30)
@@ -138,9 +137,6 @@ async def test_archive_is_fetched_again_only_if_its_folder_changed(tmp_path: Pat
         files.clear()
         assert await stage(artifact, store, RetryPolicy(tries=1)) == program
         (store.root / program.file / "file").write_text("2")
-        with pytest.raises(Failed, match="404"):
-            await stage(artifact, store, RetryPolicy(tries=1))
-        files["app"] = archive
         assert await stage(artifact, store, RetryPolicy(tries=1)) == program
         assert (store.root / program.file / "file").read_text() == "1"
     assert [folder.name for folder in store.folders.root.iterdir()] == [revision_of(artifact)]

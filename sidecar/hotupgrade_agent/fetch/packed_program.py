@@ -1,0 +1,117 @@
+"""Takes the program out of a release's archive, which also has a licence and other files.
+
+No name of an entry becomes a path, and no link is followed.
+"""
+
+import hashlib
+import re
+from collections.abc import Callable, Iterator
+from pathlib import Path, PurePosixPath
+from typing import NamedTuple
+
+from hotupgrade_agent.fetch import archive
+from hotupgrade_agent.fetch.archive import CHUNK_BYTES, Readable
+from hotupgrade_agent.fetch.file_kind import ELF, SCRIPT, START_BYTES, is_tar, kind_of
+from hotupgrade_agent.fetch.size_limit import SizeLimit
+from hotupgrade_api.artifact import ArtifactFormat
+
+LIBRARY = re.compile(r"\.so(\.[0-9]+)*$")
+MOST_LISTED = 20
+AS_IT_IS = "if the file itself is wanted, set spec.artifact.format to Binary"
+
+
+class Fit(NamedTuple):
+    """How well an entry fits. A later field counts only if the earlier ones are equal."""
+
+    has_name: bool = False
+    is_program: bool = False
+    is_executable: bool = False
+    is_compiled: bool = False  # a script beside it usually installs it
+
+
+def fit_of(path: str, mode: int, start: bytes, replaces: str) -> Fit:
+    """Pure. start: the entry's first bytes. Fit(): it cannot be the program."""
+    name = PurePosixPath(path).name
+    is_program = start.startswith((ELF, SCRIPT)) and not LIBRARY.search(name)
+    # An interpreter runs server.py or app.jar. A file for shell completion has the program's name.
+    has_name = name == PurePosixPath(replaces).name and (is_program or "." in name)
+    if not (has_name or is_program):
+        return Fit()
+    return Fit(has_name, is_program, bool(mode & 0o111), start.startswith(ELF))
+
+
+def take_program(
+    packed: Path, replaces: str, target: Path, limit: SizeLimit, wanted: Callable[[], bool]
+) -> str:
+    """Writes the program to target, and returns its sha256. wanted: as for `archive.unpack`. Raises
+    Failed, Stopped and OSError."""
+    with archive.reading(packed, "cannot take the program out of the archive") as file:
+        compression = kind_of(file.peek())
+        if not isinstance(compression, ArtifactFormat | None):
+            raise ValueError(
+                f"it has the format {compression}: must be tar.gz or tar.zst; {AS_IT_IS}"
+            )
+        content = archive.Forward(archive.decompressed(file, compression), wanted)
+        start = content.read(START_BYTES)
+        if start.startswith((ELF, SCRIPT)):  # it is only compressed
+            return _write(_chunks(start, content), target, limit)
+        if not is_tar(start):
+            raise ValueError(f"it holds neither a tar archive nor a program; {AS_IT_IS}")
+        file.seek(0)
+        content = archive.Forward(archive.decompressed(file, compression), wanted)
+        return _take_best(content, replaces, target, limit)
+
+
+def _take_best(content: archive.Forward, replaces: str, target: Path, limit: SizeLimit) -> str:
+    """Reads the archive once: an entry that fits better overwrites the target."""
+    best, sha256, size = Fit(), "", 0
+    listed, equals = list[str](), list[str]()
+    for tar, entry in archive.entries(content):
+        size += entry.size
+        limit.check_artifact(size)
+        if not entry.isdir() and len(listed) <= MOST_LISTED:
+            listed.append(entry.name)
+        if not entry.isreg() or (file := tar.extractfile(entry)) is None:
+            continue
+        start = file.read(len(ELF))
+        fit = fit_of(entry.name, entry.mode, start, replaces)
+        if fit > best:
+            best, equals = fit, [entry.name]
+            sha256 = _write(_chunks(start, file), target, limit)
+        elif equals and fit == best and len(equals) <= MOST_LISTED:
+            equals.append(entry.name)
+    if len(equals) == 1:
+        return sha256
+    found = f"each of {_shown(equals)} may be it" if equals else "it has no program"
+    raise ValueError(f"{found}; {_advice(replaces)}. Its entries are: {_shown(listed)}")
+
+
+def _advice(replaces: str) -> str:
+    name = PurePosixPath(replaces).name
+    cure = (
+        f"exactly one entry must have the name {name!r:.100}, as spec.artifact.replaces has"
+        if name
+        else "set spec.artifact.replaces to the command's program, whose name selects the entry"
+    )
+    return f"{cure}; {AS_IT_IS}, and for a folder to TarGz or TarZst"
+
+
+def _shown(names: list[str]) -> str:
+    more = ", and more" if len(names) > MOST_LISTED else ""
+    return (", ".join(f"{name!r:.80}" for name in names[:MOST_LISTED]) or "none") + more
+
+
+def _chunks(start: bytes, rest: Readable) -> Iterator[bytes]:
+    yield start
+    while data := rest.read(CHUNK_BYTES):
+        yield data
+
+
+def _write(chunks: Iterator[bytes], target: Path, limit: SizeLimit) -> str:
+    digest = hashlib.sha256()
+    with target.open("wb") as file:
+        for data in chunks:
+            limit.check(file.tell() + len(data))
+            digest.update(data)
+            file.write(data)
+    return digest.hexdigest()

@@ -1,0 +1,177 @@
+"""Without `format`, the program is taken out of a release's archive."""
+
+import bz2
+import gzip
+import hashlib
+import io
+import tarfile
+import zipfile
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from hotupgrade_agent.fetch.archive import zstd  # type: ignore[attr-defined]  # it depends on Python
+from hotupgrade_agent.fetch.retry import RetryPolicy
+from hotupgrade_agent.fetch.staging import stage
+from hotupgrade_agent.store import Store
+from hotupgrade_agent.upgrade.failure import Failed
+from hotupgrade_api.artifact import Artifact, ArtifactFormat, HttpSource, Source
+from hotupgrade_api.revision import revision_of
+from hotupgrade_api.store_records import BLOBS, RevisionRecord
+from tests.functional.agent.agent_process import Pod
+from tests.functional.agent.artifact_server import Artifacts
+from tests.functional.launcher_process import free_port, go_server, listens, until
+from tests.functional.network.raw_server import answer, serving
+
+ONCE = RetryPolicy(tries=1)
+PROGRAM, OTHER, SCRIPT = b"\x7fELF" + b"1" * 9000, b"\x7fELF" + b"2" * 20_000, b"#!/bin/sh\n"
+Entries = dict[str, bytes | str]  # a text is the target of a link
+
+
+def tar(entries: Entries) -> bytes:
+    """With a licence. As after a build on Windows, every file is executable."""
+    packed = io.BytesIO()
+    with tarfile.open(fileobj=packed, mode="w") as archive:
+        for name, content in {"LICENSE": b"MIT\n", **entries}.items():
+            entry = tarfile.TarInfo(name)
+            entry.mode = 0o755
+            if isinstance(content, str):
+                entry.type, entry.linkname = tarfile.SYMTYPE, content
+                archive.addfile(entry)
+            else:
+                entry.size = len(content)
+                archive.addfile(entry, io.BytesIO(content))
+    return packed.getvalue()
+
+
+def release(entries: Entries) -> bytes:
+    return gzip.compress(tar(entries))
+
+
+def zipped() -> bytes:
+    packed = io.BytesIO()
+    with zipfile.ZipFile(packed, "w") as archive:
+        archive.writestr("orders", PROGRAM)
+    return packed.getvalue()
+
+
+def artifact(url: str, file: bytes, **more: Any) -> Artifact:
+    source = Source(http=HttpSource(url=f"{url}/latest"))
+    return Artifact(source=source, sha256=hashlib.sha256(file).hexdigest(), **more)
+
+
+def unfinished(folder: Path) -> list[Path]:
+    return list(folder.glob(f"{BLOBS}/*.partial"))
+
+
+async def staged(folder: Path, file: bytes, **more: Any) -> bytes:
+    store = Store(folder, 1 << 30)
+    async with serving(lambda _: answer(file)) as server:
+        program = await stage(artifact(server.url, file, **more), store, ONCE)
+    content = (folder / program.file).read_bytes()
+    assert program.sha256 == hashlib.sha256(content).hexdigest()
+    assert not unfinished(folder)
+    return content
+
+
+@pytest.mark.parametrize(
+    ("entries", "replaces"),
+    [
+        ({"orders": PROGRAM, "README.md": b"orders\n"}, ""),
+        ({"./orders_1.2_linux_amd64/bin/orders": PROGRAM}, "/orders"),
+        ({"orders_linux": PROGRAM, "completions/orders": b"complete -F x"}, "/orders"),
+        ({"migrate": OTHER, "orders": PROGRAM, "z": OTHER}, "/usr/local/bin/orders"),
+        ({"install.sh": SCRIPT, "orders": PROGRAM, "lib/libssl.so.3": OTHER}, ""),
+        ({"orders": "/etc/passwd", "orders-1.2": PROGRAM}, "orders"),
+        ({"../../orders": PROGRAM}, ""),
+    ],
+)
+async def test_program_is_found(entries: Entries, replaces: str, tmp_path: Path) -> None:
+    assert await staged(tmp_path, release(entries), replaces=replaces) == PROGRAM
+
+
+async def test_file_for_an_interpreter_is_found_by_its_name(tmp_path: Path) -> None:
+    file = release({"run": SCRIPT, "server.py": b"import os\n"})
+    assert await staged(tmp_path, file, replaces="/app/server.py") == b"import os\n"
+
+
+@pytest.mark.parametrize("pack", [gzip.compress, zstd.compress, bytes])
+async def test_any_compression_that_the_agent_reads_will_do(
+    pack: Callable[[bytes], bytes], tmp_path: Path
+) -> None:
+    assert await staged(tmp_path / "tar", pack(tar({"orders": PROGRAM}))) == PROGRAM
+    assert await staged(tmp_path / "alone", pack(PROGRAM)) == PROGRAM
+
+
+@pytest.mark.parametrize(
+    ("file", "more"),
+    [
+        (release({"orders": PROGRAM}), {"format": ArtifactFormat.BINARY}),
+        (release({"orders": PROGRAM}), {"replaces": "/data/model.tar.gz"}),
+        (zipped(), {"replaces": "/app/orders.jar"}),
+    ],
+    ids=["Binary", "an archive in the command", "jar"],
+)
+async def test_archive_that_is_wanted_itself_stays_packed(
+    file: bytes, more: dict[str, Any], tmp_path: Path
+) -> None:
+    assert await staged(tmp_path, file, **more) == file
+
+
+TWO = release({"orders": PROGRAM, "migrate": OTHER})
+UNCLEAR = {
+    "two": (TWO, {}, "set spec.artifact.replaces .* entries are: 'LICENSE', 'orders', 'migrate'"),
+    "other name": (TWO, {"replaces": "/shop"}, "'orders', 'migrate' may be it; .* name 'shop'"),
+    "platforms": (
+        release({"amd64/orders": PROGRAM, "arm64/orders": OTHER}),
+        {"replaces": "/orders"},
+        "each of 'amd64/orders', 'arm64/orders' may be it",
+    ),
+    "sources": (release({f"{n}.go": b"x" for n in range(99)}), {}, "no program; .*, and more$"),
+    "zip": (zipped(), {}, "it has the format zip: must be tar.gz"),
+    "bzip2": (bz2.compress(PROGRAM), {}, "it has the format bzip2: must be tar.gz"),
+    "text": (gzip.compress(b"hello"), {}, "neither a tar archive nor a program"),
+    "cut off": (TWO[:-40], {}, "cannot take the program out of the archive"),
+    "too large": (TWO, {"size_limit_bytes": 9999}, "larger than 9999 bytes, unpacked"),
+    "too large, alone": (gzip.compress(OTHER), {"size_limit_bytes": 9999}, "larger than 9999"),
+}
+
+
+@pytest.mark.parametrize("case", UNCLEAR)
+async def test_archive_without_one_clear_program_is_refused(case: str, tmp_path: Path) -> None:
+    file, more, why = UNCLEAR[case]
+    with pytest.raises(Failed, match=why):
+        await staged(tmp_path, file, **more)
+    assert not unfinished(tmp_path)
+
+
+async def test_archive_stays_as_long_as_its_revision_and_restores_a_damaged_program(
+    tmp_path: Path,
+) -> None:
+    store, file = Store(tmp_path, 1 << 30), release({"orders": PROGRAM})
+    async with serving(lambda _: answer(file)) as server:
+        wanted = artifact(server.url, file)
+        program = await stage(wanted, store, ONCE)
+    revision = revision_of(wanted)
+    store.write_revision(RevisionRecord(revision=revision, program=program, artifact=wanted))
+    store.prune({revision}, newest=0)
+    (tmp_path / program.file).unlink()
+    assert await stage(wanted, store, ONCE) == program
+    assert (tmp_path / program.file).read_bytes() == PROGRAM
+    store.prune(set(), newest=0)
+    assert not any((tmp_path / BLOBS).iterdir())
+
+
+def test_program_of_an_archive_is_released(tmp_path: Path) -> None:
+    port, file = free_port(), tmp_path / "server.tar.gz"
+    file.write_bytes(gzip.compress(tar({"server": go_server("v2").read_bytes()}), 1))
+    with (
+        Artifacts({"v2": file}) as artifacts,
+        Pod(tmp_path, [str(go_server("v1")), f"127.0.0.1:{port}"]) as pod,
+    ):
+        until("the server listens", lambda: listens("127.0.0.1", port))
+        pod.upgrade("r2", f"{artifacts.url}/v2", file)
+        progress = pod.finished("u-r2")
+        assert progress["state"] == "committed", progress
