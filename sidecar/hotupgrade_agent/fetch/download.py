@@ -8,6 +8,7 @@ import ssl
 from dataclasses import replace
 from pathlib import Path
 
+from hotupgrade_agent.fetch.other_answer import SNIFFED_BYTES
 from hotupgrade_agent.fetch.outbound import IDLE_SECONDS, Outbound, ProxyRefused
 from hotupgrade_agent.fetch.partial_file import PartialFile
 from hotupgrade_agent.fetch.redirects import Redirected
@@ -45,6 +46,7 @@ class Download:
         self.limit = limit
         self._digest = hashlib.sha256()
         self.file = PartialFile()
+        self.start = b""  # the file's first bytes
         self.media_type = ""  # of the last response with content
 
     @property
@@ -94,7 +96,7 @@ class Download:
         if (file := self.file.before(head)) is None:
             raise self._refused(head.status, await refusal_in(response))
         if file.size == 0:
-            self._digest = hashlib.sha256()
+            self._digest, self.start = hashlib.sha256(), b""
         self.file = file
         named = MEDIA_TYPE.match(head.get("content-type").lower())
         self.media_type = named[0] if named else ""
@@ -116,6 +118,7 @@ class Download:
         except OSError as error:
             raise DownloadError(str(error), False) from error
         self._digest.update(data)
+        self.start += data[: SNIFFED_BYTES - len(self.start)]
         self.file = replace(self.file, size=self.file.size + len(data))
 
 

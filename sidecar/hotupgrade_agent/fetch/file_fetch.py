@@ -80,9 +80,8 @@ async def _transfer(download: Download, retries: RetryPolicy, began: float) -> s
 
 
 def _check_answer(download: Download, judge: Callable[[bytes, str], str]) -> None:
-    """Raises NotTheFile and OSError."""
-    with download.partial.open("rb") as file:
-        start = file.read(SNIFFED_BYTES)
+    """Raises NotTheFile."""
+    start = download.start
     if download.file.encoding in GZIP:
         with suppress(zlib.error):
             start = zlib.decompressobj(wbits=GZIP_BITS).decompress(start, SNIFFED_BYTES)
