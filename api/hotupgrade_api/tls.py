@@ -1,4 +1,4 @@
-"""TLS for operator and agent."""
+"""TLS for operator, agent and plugin."""
 
 import os
 import re
@@ -10,6 +10,27 @@ from base64 import b64decode
 CERTIFICATE = re.compile(
     r"(?m)(?:^|-----)[ \t\r\ufeff]*-----BEGIN (?:X509 )?CERTIFICATE-----([^-]*)"
 )
+
+
+def trust_as_usual(context: ssl.SSLContext) -> ssl.SSLContext:
+    """Makes a client accept the same chains as kubectl and curl, and returns it. Each client that
+    verifies a server outside of hotupgrade passes through here, because Python's defaults differ.
+
+    Before Python 3.13, a trusted CA must be a root, but many companies hand out an intermediate
+    one. Since then, a CA needs extensions that those of Amazon EKS and of `openssl req` lack.
+    """
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    return context
+
+
+def client_context(*, with_system_cas: bool = True) -> ssl.SSLContext:
+    """The system's CAs include those of SSL_CERT_FILE and SSL_CERT_DIR. Reading them takes a tenth
+    of a second."""
+    context = trust_as_usual(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
+    if with_system_cas:
+        context.load_default_certs()
+    return context
 
 
 def certificates(pem: str) -> str:

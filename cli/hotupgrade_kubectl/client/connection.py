@@ -10,6 +10,7 @@ from urllib.parse import quote
 import msgspec
 from kubernetes.aio import client, config
 
+from hotupgrade_api import tls
 from hotupgrade_kubectl.client.kubeconfig import merged
 from hotupgrade_kubectl.client.login import Client, Loader
 from hotupgrade_kubectl.client.proxy import proxy_for, proxy_problem
@@ -95,8 +96,6 @@ def _files(options: ConnectionOptions) -> list[Path]:
 
 def _client(configuration: Any, headers: Sequence[tuple[str, str]] = ()) -> Client:
     """headers: of every request. Raises CannotConnect."""
-    # As kubectl: since Python 3.13 the default refuses the certificates of Amazon EKS.
-    configuration.disable_strict_ssl_verification = True
     configuration.proxy = configuration.proxy or proxy_for(configuration.host)
     if configuration.proxy and (why := proxy_problem(str(configuration.proxy))):
         raise CannotConnect(f"cannot use the proxy of proxy-url, HTTPS_PROXY or HTTP_PROXY: {why}")
@@ -105,9 +104,11 @@ def _client(configuration: Any, headers: Sequence[tuple[str, str]] = ()) -> Clie
         "headers": headers,  # the library's own headers cannot repeat a name
     }
     try:
-        return Client(configuration)
+        api = Client(configuration)
     except OSError as error:
         raise CannotConnect(f"cannot use the kubeconfig's certificates: {error}") from error
+    tls.trust_as_usual(api.rest_client.ssl_context)
+    return api
 
 
 def namespace_of_pod(env: Mapping[str, str], account: Path) -> str:

@@ -18,7 +18,9 @@ import docker.errors
 import msgspec
 import oras.auth
 import requests
+from requests.adapters import HTTPAdapter
 
+from hotupgrade_api import tls
 from hotupgrade_api.image_status import ImageConfig
 from hotupgrade_api.json_input import decode
 from hotupgrade_kubectl.client.busy_server import pause_before_repeat
@@ -85,9 +87,24 @@ class CannotReadImage(CommandFailed):
     """The registry cannot be reached, refuses the login, or does not have the image."""
 
 
+class _Trusting(HTTPAdapter):
+    """requests adds its own CAs, or those of REQUESTS_CA_BUNDLE, to the system's."""
+
+    def init_poolmanager(self, *arguments: Any, **options: Any) -> None:
+        super().init_poolmanager(*arguments, **options, ssl_context=tls.client_context())
+
+    def proxy_manager_for(self, proxy: str, **options: Any) -> Any:
+        context = self.poolmanager.connection_pool_kw["ssl_context"]
+        return super().proxy_manager_for(proxy, **options, ssl_context=context)
+
+
 class _Session(requests.Session):
     """With a timeout, which oras does not set for its requests of tokens. It waits for a busy
     registry."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.mount("https://", _Trusting())
 
     def request(self, *arguments: Any, **options: Any) -> requests.Response:
         for repeats in itertools.count():

@@ -20,7 +20,11 @@ from kubernetes.aio import client
 from hotupgrade_api import clock
 from hotupgrade_operator.admission.webhook import Webhook
 from hotupgrade_operator.clients.api.call import ApiError
-from hotupgrade_operator.clients.api.configuration import load_configuration, retrying_client
+from hotupgrade_operator.clients.api.configuration import (
+    load_configuration,
+    new_client,
+    retrying_client,
+)
 from hotupgrade_operator.clients.certs.rotation import CertificateRotation, UnusableSecret
 from hotupgrade_operator.clients.certs.store import CertificateStore
 from hotupgrade_operator.clients.cluster import Cluster
@@ -98,7 +102,7 @@ class Replica:
 
     async def _reconcile(self, certificates: CertificateRotation, precedence: Precedence) -> None:
         log.info("holds the Lease: reconciles")
-        async with client.ApiClient() as api:
+        async with new_client() as api:
             self.session = KopfSession(api, self.settings.served_namespaces)
             leader = Leader(api, certificates, self.settings, self.session.watching)
             self._leader.set_result(leader)

@@ -149,7 +149,7 @@ def _trusting(ca_bundle: str) -> ssl.SSLContext:
 
 
 def _new_context(ca_bundle: str) -> ssl.SSLContext:
-    context = ssl.create_default_context()
+    context = tls.client_context()
     _trust(context, ca_bundle, pod_layout.ENV_ARTIFACT_CA)
     return context
 

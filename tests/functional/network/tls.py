@@ -30,6 +30,8 @@ def served_by_tls(file: Path, pem: Path, clients: Path | None = None) -> Iterato
             self.end_headers()
             self.wfile.write(file.read_bytes())
 
+        do_POST = do_GET
+
         def log_message(self, *_: object) -> None:
             pass
 
@@ -50,29 +52,37 @@ def served_by_tls(file: Path, pem: Path, clients: Path | None = None) -> Iterato
 
 def server_pem() -> bytes:
     """A key, and a certificate for 127.0.0.1 and SERVER_NAME that is its own CA."""
-    key = ec.generate_private_key(ec.SECP256R1())
-    name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "artifacts")])
-    now = datetime.datetime.now(datetime.UTC)
-    address = x509.IPAddress(ipaddress.ip_address("127.0.0.1"))
-    names = x509.SubjectAlternativeName([address, x509.DNSName(SERVER_NAME)])
-    certificate = (
+    key, (certificate,) = chain("artifacts")
+    return key + certificate
+
+
+def chain(*names: str) -> tuple[bytes, list[bytes]]:
+    """The key of the last certificate, and all of them, from the root on. Each signs the next, and
+    is valid for 127.0.0.1 and SERVER_NAME. As with `openssl req`, none has a key usage."""
+    now, address = datetime.datetime.now(datetime.UTC), ipaddress.ip_address("127.0.0.1")
+    hosts = x509.SubjectAlternativeName([x509.IPAddress(address), x509.DNSName(SERVER_NAME)])
+    keys = [ec.generate_private_key(ec.SECP256R1()) for _ in names]
+    subjects = [x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, each)]) for each in names]
+    certificates = [
         x509.CertificateBuilder()
-        .subject_name(name)
-        .issuer_name(name)
-        .public_key(key.public_key())
+        .subject_name(subjects[at])
+        .issuer_name(subjects[max(0, at - 1)])
+        .public_key(keys[at].public_key())
         .serial_number(x509.random_serial_number())
         .not_valid_before(now - datetime.timedelta(hours=1))
         .not_valid_after(now + datetime.timedelta(days=1))
-        .add_extension(names, critical=False)
-        .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
-        .sign(key, hashes.SHA256())
-    )
-    private = key.private_bytes(
+        .add_extension(hosts, critical=False)
+        .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
+        .sign(keys[max(0, at - 1)], hashes.SHA256())
+        .public_bytes(serialization.Encoding.PEM)
+        for at in range(len(names))
+    ]
+    private = keys[-1].private_bytes(
         serialization.Encoding.PEM,
         serialization.PrivateFormat.PKCS8,
         serialization.NoEncryption(),
     )
-    return private + certificate.public_bytes(serialization.Encoding.PEM)
+    return private, certificates
 
 
 def is_open(connection: socket.socket) -> bool:

@@ -6,7 +6,7 @@ from urllib.request import getproxies, proxy_bypass
 
 from kubernetes.aio import client, config
 
-from hotupgrade_api import no_proxy
+from hotupgrade_api import no_proxy, tls
 
 
 async def load_configuration(watches: int = 0) -> None:
@@ -17,8 +17,6 @@ async def load_configuration(watches: int = 0) -> None:
     else:
         await config.load_kube_config()  # type: ignore[no-untyped-call]  # the library has no types
     found = client.Configuration.get_default_copy()
-    # As in Go's clients: Python 3.13's default refuses the certificates of Amazon EKS.
-    found.disable_strict_ssl_verification = True
     no_proxy.connect_directly(os.environ, found.host)
     # Without a proxy, aiohttp needs nothing of the environment. It would read .netrc at each call.
     found.client_session_kwargs = {"trust_env": _uses_proxy(found.host)}
@@ -31,9 +29,16 @@ def _uses_proxy(url: str) -> bool:
     return parts.scheme in getproxies() and not proxy_bypass(parts.hostname or "")
 
 
+def new_client(configuration: client.Configuration | None = None) -> client.ApiClient:
+    """None: the default."""
+    api = client.ApiClient(configuration)
+    tls.trust_as_usual(api.rest_client.ssl_context)
+    return api
+
+
 def retrying_client() -> client.ApiClient:
     """A client with its own connections, for calls that must not wait while reconciles use all
     connections of another. It repeats a read when the server asks for that."""
     configuration = client.Configuration.get_default_copy()
     configuration.client_go_retries = True
-    return client.ApiClient(configuration)
+    return new_client(configuration)

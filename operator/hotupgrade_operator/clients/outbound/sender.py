@@ -12,7 +12,7 @@ import ssl
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
-from functools import partial
+from functools import cached_property, partial
 from ipaddress import ip_address
 
 import aiohttp
@@ -20,6 +20,7 @@ from aiohttp.abc import AbstractResolver, ResolveResult
 from aiohttp.client_proto import ResponseHandler
 from yarl import URL
 
+from hotupgrade_api.tls import client_context
 from hotupgrade_operator.runtime.allowed_requests import AllowedHosts, HostRefused
 
 SECONDS = 10.0
@@ -137,6 +138,10 @@ class Sender:
             cookie_jar=aiohttp.DummyCookieJar(),
         )
 
+    @cached_property
+    def _of_system(self) -> ssl.SSLContext:
+        return client_context()
+
     async def close(self) -> None:
         await self._session.close()
 
@@ -155,7 +160,7 @@ class Sender:
                 _as_written(url),
                 data=body,
                 headers={**access.headers, "Content-Type": content_type},
-                ssl=access.tls or True,
+                ssl=access.tls or self._of_system,
                 allow_redirects=False,
                 timeout=aiohttp.ClientTimeout(total=seconds),
             ) as response:

@@ -63,16 +63,13 @@ def _context(authorities: tuple[str, ...], certificate: bytes) -> ssl.SSLContext
     """Trusts only the Secret's CAs, if it has any. Raises ValueError."""
     if not any(authorities) and not certificate:
         return None
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # an intermediate CA is enough
+    context = tls.client_context(with_system_cas=not any(authorities))
     for key, pem in zip(CA_KEYS, authorities, strict=True):
         try:
             if found := tls.certificates(pem):
                 context.load_verify_locations(cadata=found)
         except ValueError as error:
             raise ValueError(f"{key} {error}") from None
-    if not any(authorities):
-        context.load_default_certs()
     try:
         if certificate:
             tls.show(context, certificate)
