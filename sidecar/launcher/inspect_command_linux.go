@@ -14,6 +14,7 @@ import (
 	"hotupgrade.io/launcher/internal/control/cli"
 	"hotupgrade.io/launcher/internal/image/mountpoints"
 	"hotupgrade.io/launcher/internal/kernel/sigsource"
+	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/protocol"
 )
 
@@ -40,7 +41,7 @@ func standIn(args []string) (code int, found bool) {
 	}
 	signals, _ := sigsource.NotifyAll()
 	seen := inspection{Words: os.Args}
-	if err := seen.write(file, maxMessageSize-signalRoom); err != nil {
+	if err := seen.write(file, logging.MaxTermination-signalRoom); err != nil {
 		return conclude("", err), true
 	}
 	select {
@@ -48,7 +49,7 @@ func standIn(args []string) (code int, found bool) {
 		seen.StopSignal = protocol.SignalName(s.(unix.Signal))
 	case <-time.After(inspectTimeout):
 	}
-	if err := seen.write(file, maxMessageSize); err != nil {
+	if err := seen.write(file, logging.MaxTermination); err != nil {
 		return conclude("", err), true
 	}
 	return 0, true

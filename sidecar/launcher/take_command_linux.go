@@ -9,11 +9,7 @@ import (
 	"hotupgrade.io/launcher/internal/control/cli"
 	"hotupgrade.io/launcher/internal/image/imagecopy"
 	"hotupgrade.io/launcher/internal/image/podsettings"
-)
-
-const (
-	terminationLog = "/dev/termination-log" // the kubelet creates it, and shows its text as the container's message
-	maxMessageSize = 4096
+	"hotupgrade.io/launcher/internal/logging"
 )
 
 // mainTake copies a file or folder of the image that it runs in to the store.
@@ -69,19 +65,10 @@ func takeSettings(to string) error {
 // conclude writes the result to the termination log and the output, and returns the exit code.
 func conclude(message string, err error) int {
 	if err != nil {
-		report(err.Error())
+		logging.Termination(err.Error())
 		return cli.Fail(err)
 	}
-	report(message)
+	logging.Termination(message)
 	fmt.Println(message)
 	return 0
-}
-
-func report(message string) {
-	file, err := os.OpenFile(terminationLog, os.O_WRONLY|os.O_TRUNC, 0)
-	if err != nil {
-		return // not in a pod
-	}
-	defer file.Close()
-	_, _ = file.WriteString(message[:min(len(message), maxMessageSize)])
 }

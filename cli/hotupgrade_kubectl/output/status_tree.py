@@ -225,7 +225,7 @@ def _notable(hot_upgrade: HotUpgrade) -> list[Condition]:
 def _condition(condition: Condition, now: datetime) -> Text:
     good = condition.status == ("False" if condition.type in GOOD_IF_FALSE else "True")
     text = Text.assemble(
-        f"{condition.type:<12}",
+        f"{condition.type:<11} ",
         (f"{condition.status:<8}", "green" if good else "yellow"),
         f"{condition.reason}, for {age(condition.last_transition_time, now)}",
     )

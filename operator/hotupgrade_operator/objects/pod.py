@@ -21,6 +21,7 @@ from hotupgrade_operator.objects.boot_problem import (
     init_problem,
     launcher_problem,
 )
+from hotupgrade_operator.objects.crash_line import how_it_ended
 from hotupgrade_operator.objects.kube import ownership, pod_status
 from hotupgrade_operator.objects.kube.pod_spec import PodSpec
 from hotupgrade_operator.objects.kube.resource import LabelledMetadata, ObjectKey, ObjectName
@@ -189,10 +190,12 @@ class Pod(ObjectName, frozen=True, gc=False):
         """Returns why the app's container or one of the user's init containers fails, or ""."""
         own = (each for each in self.status.container_statuses if each.name == app)
         # If the pod's sandbox was replaced, the container has ended only for that reason.
-        waits = (each.reason for each in own if self.started or each.state.waiting)
-        if reason := next((each for each in waits if each not in image_container.STARTING), ""):
-            what = "keeps exiting" if reason in EXITED else f"does not run: {reason}"
-            return f"container {app} {what}"
+        for each in (each for each in own if self.started or each.state.waiting):
+            if each.reason in EXITED:
+                how = how_it_ended(each)
+                return f"container {app} keeps exiting" + (f": {how}" if how else "")
+            if each.reason and each.reason not in image_container.STARTING:
+                return f"container {app} does not run: {each.reason}"
         return init_problem(self.status.init_container_statuses)
 
     @property

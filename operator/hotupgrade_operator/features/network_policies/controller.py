@@ -11,6 +11,7 @@ from dataclasses import replace
 
 from kubernetes.aio import client
 
+from hotupgrade_api import clock
 from hotupgrade_api.agent_messages import ReachRequest
 from hotupgrade_api.artifact_host import reached_first
 from hotupgrade_api.network_policy import NetworkPolicyMode
@@ -24,6 +25,7 @@ from hotupgrade_operator.features.network_policies.observer import NetworkObserv
 from hotupgrade_operator.features.network_policies.own_policies import (
     desired_policies,
     fetching_pods,
+    is_coming_into_force,
     is_own,
     starting_pods,
 )
@@ -102,9 +104,12 @@ class NetworkPolicyController:
             message = f"cannot create or delete a NetworkPolicy: {error}"
             condition = NetworkCondition("False", Reason.CANNOT_OPEN, message, bool(starting))
             return _without_starts(wanted, plan, starting, condition)
+        is_new = is_coming_into_force(view.own, own, clock.now())
         view = replace(view, own=own)
         errors = await self._reach_errors(view, plan, starting, pods)
         blocked = blocked_paths.blocked_pods(view, starting, errors)
+        if is_new:  # the pods wait all the same, but nothing is wrong
+            errors = {pod: error for pod, error in errors.items() if not error}
         # The condition counts the policies for egress also while no pod fetches.
         every_pod = frozenset(view.pods)
         own = desired_policies(wanted.seen.name, spec, view, every_pod, self._operator_peer())

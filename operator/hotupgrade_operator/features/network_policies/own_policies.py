@@ -7,7 +7,8 @@ operator runs.
 """
 
 import hashlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import datetime
 
 import msgspec
 
@@ -33,6 +34,7 @@ from hotupgrade_operator.features.network_policies.types import (
     Spec,
 )
 from hotupgrade_operator.objects.kube.labels import LabelSelector
+from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.release.model.actions import Enlarge, StartUpgrade
 from hotupgrade_operator.release.model.standing import UNFETCHED, Standing
 from hotupgrade_operator.release.model.wanted import Wanted
@@ -41,6 +43,7 @@ from hotupgrade_operator.release.rollout.plan import Plan
 
 MANAGED_BY = "app.kubernetes.io/managed-by"
 MANAGER = "hotupgrade"
+IN_FORCE_SECONDS = 10
 NAME_LENGTH = 200  # of the HotUpgrade's name; the policy's name may have 253 characters
 
 
@@ -85,6 +88,14 @@ def desired_policies(
             for policy in _selecting(view, without_host, Direction.EGRESS)
         ]
     return tuple(policies)
+
+
+def is_coming_into_force(existing: Sequence[Policy], own: Sequence[Policy], now: datetime) -> bool:
+    """Returns whether one of the `own` policies for egress is so new that the network plugin may
+    not apply it yet. No API tells when it does."""
+    created = {policy.metadata.name: policy.metadata.creation_timestamp for policy in existing}
+    times = (created.get(policy.metadata.name) for policy in own if policy.spec.egress)
+    return any(not time or seconds_since(time, now) < IN_FORCE_SECONDS for time in times)
 
 
 def _egress(network: NetworkPolicy, view: NetworkView) -> Iterator[EgressRule]:

@@ -74,6 +74,7 @@ class Metadata(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
     uid: str = ""
     labels: dict[str, str] = {}
     owner_references: tuple[OwnerReference, ...] = ()
+    creation_timestamp: str = ""
     deletion_timestamp: str = ""
 
 

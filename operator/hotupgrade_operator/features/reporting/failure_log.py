@@ -17,14 +17,15 @@ from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.plain_text import plain
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.upgrade_record import FailureLog
+from hotupgrade_operator.objects.crash_line import OF_LAUNCHER, crash_line
 from hotupgrade_operator.objects.kube.timestamps import format_exact_time
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout.rejection import Rejection
 
 MAX_LINE_CHARACTERS = 500
 MAX_CHARACTERS = 16_000
+TRACE_LINES = 200  # the cause of a crash stands before its stack trace
 LATE_SECONDS = 0.5  # a line gets its time when the container runtime reads it
-OF_LAUNCHER = '{"component":"launcher"'
 ROLLED_BACK = '"taken back"'  # the launcher's event
 STARTED = '"event":"started"'
 BEFORE = timedelta(seconds=60)  # shows what the old process usually writes
@@ -100,15 +101,16 @@ def with_lines(
 
 
 def last_line(lines: Sequence[Line], since: str, is_alone: bool = False) -> str:
-    """Returns the last line of a process that the launcher has rolled back, and whose upgrade began
-    at `since`. `is_alone` means that no other version has run in its container."""
+    """Returns the `crash_line` of a process that the launcher has rolled back, and whose upgrade
+    began at `since`. `is_alone` means that no other version has run in its container."""
     ends = [each.time for each in lines if OF_LAUNCHER in each.text and ROLLED_BACK in each.text]
     ends = [each.time for each in lines] if is_alone else ends
     if not ends:
         return ""
     # The runtime reads stdout and stderr separately, so the app's line may come after that one.
     until = _time(ends[-1].timestamp() + LATE_SECONDS)
-    return "".join(with_lines(FailureLog(since=since, until=until), lines, lines, 1).lines)
+    log = with_lines(FailureLog(since=since, until=until), lines, lines, TRACE_LINES)
+    return crash_line(log.lines)
 
 
 def _failed_pod(wanted: Wanted, rejection: Rejection, now: datetime) -> FailureLog:

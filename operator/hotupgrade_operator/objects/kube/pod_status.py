@@ -28,7 +28,8 @@ class Running(msgspec.Struct, frozen=True, rename="camel", gc=False):
     started_at: str | None = None
 
 
-class _Terminated(msgspec.Struct, frozen=True, gc=False):
+class Terminated(msgspec.Struct, frozen=True, rename="camel", gc=False):
+    exit_code: int = 0
     reason: str = ""
     message: str = ""
 
@@ -36,7 +37,7 @@ class _Terminated(msgspec.Struct, frozen=True, gc=False):
 class _State(msgspec.Struct, frozen=True, gc=False):
     waiting: Waiting | None = None
     running: Running | None = None
-    terminated: _Terminated | None = None
+    terminated: Terminated | None = None
 
 
 class ContainerStatus(msgspec.Struct, frozen=True, rename="camel", gc=False):
@@ -55,8 +56,11 @@ class ContainerStatus(msgspec.Struct, frozen=True, rename="camel", gc=False):
     @property
     def was_oom_killed(self) -> bool:
         """Returns whether it last ended because the kernel killed it for its memory."""
-        ended = self.state.terminated or self.last_state.terminated
-        return ended is not None and ended.reason == "OOMKilled"
+        return self.last_end is not None and self.last_end.reason == "OOMKilled"
+
+    @property
+    def last_end(self) -> Terminated | None:
+        return self.state.terminated or self.last_state.terminated
 
     @property
     def reason(self) -> str:
@@ -67,7 +71,7 @@ class ContainerStatus(msgspec.Struct, frozen=True, rename="camel", gc=False):
     @property
     def runtime_error(self) -> str:
         """Returns why the runtime could not start the container, or "" if it runs or has run."""
-        states = (self.state.waiting, self.state.terminated or self.last_state.terminated)
+        states = (self.state.waiting, self.last_end)
         failed = (each.message for each in states if each and each.reason in NOT_STARTED)
         return "" if self.state.running else next(failed, "")
 

@@ -70,6 +70,7 @@ class Reason(StrEnum):
     POD_CREATION_FAILED = "PodCreationFailed"
     POD_REPLACED = "PodReplaced"
     PODS_NOT_REPLACED = "PodsNotReplaced"
+    OTHER_PODS_READY = "OtherPodsReady"
     PODS_READY = "PodsReady"
     PREFLIGHT = "Preflight"
     PROGRESS_DEADLINE_EXCEEDED = "ProgressDeadlineExceeded"

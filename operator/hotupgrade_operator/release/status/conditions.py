@@ -2,6 +2,7 @@
 
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.analysis_status import MetricPhase
+from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_api.resource_status import (
     DeliveryStatus,
     DeliveryWay,
@@ -39,6 +40,7 @@ from hotupgrade_operator.release.status.pod_problems import (
     first_of,
     other_image,
     problem_of,
+    reason_of,
     with_standing,
 )
 from hotupgrade_operator.release.status.preflight import most_serious
@@ -89,9 +91,7 @@ def conditions(
         else false(Reason.NOT_HALTED),
         ConditionType.PROGRESSING: true(ready.reason) if moving else false(ready.reason),
         ConditionType.PAUSED: _paused(wanted, after, complete),
-        ConditionType.AVAILABLE: true(Reason.PODS_READY)
-        if after.ready_pods
-        else false(Reason.NO_POD_READY),
+        ConditionType.AVAILABLE: _available(wanted, after),
         ConditionType.VERIFIED: _verified(plan, rejected),
         ConditionType.HOT_CAPABLE: _hot_capable(plan),
         ConditionType.FALLBACK: _fallback(plan),
@@ -229,6 +229,17 @@ def _fallback(plan: Plan) -> ConditionContent:
     return true(fallback.reason, fallback.text)
 
 
+def _available(wanted: Wanted, after: HotUpgradeStatus) -> ConditionContent:
+    """The operator sees only pods with the label. While a rollout adds that, the others serve."""
+    if after.ready_pods:
+        return true(Reason.PODS_READY)
+    workload = wanted.seen.workload
+    has_others = workload.created_pods > sum(not pod.terminating for pod in wanted.pods)
+    if has_others and workload.ready_pods and (workload.rolling or not wanted.seen.is_labelled):
+        return true(Reason.OTHER_PODS_READY, f"pods without the label {LABEL_NAME} are ready")
+    return false(Reason.NO_POD_READY)
+
+
 def _degraded(wanted: Wanted, plan: Plan) -> ConditionContent:
     if why := wanted.memory.injection.problem:
         return true(Reason.INJECTION_SUSPENDED, f"new pods get no launcher, because {why}")
@@ -237,7 +248,7 @@ def _degraded(wanted: Wanted, plan: Plan) -> ConditionContent:
     if not degraded:
         return false(Reason.AS_EXPECTED)
     pod, where = degraded[0]
-    return true(where.value, first_of(len(degraded), pod, problem_of(pod, where)))
+    return true(reason_of(pod, where), first_of(len(degraded), pod, problem_of(pod, where)))
 
 
 def _network_ready(plan: Plan) -> ConditionContent:

@@ -6,9 +6,12 @@ follows from the status alone.
 
 from dataclasses import dataclass, replace
 
+from msgspec.structs import replace as replace_fields
+
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.resource_status import Condition, HistoryEntry, HotUpgradeStatus, Phase
 from hotupgrade_api.revision import restart_of
+from hotupgrade_operator.objects.crash_line import crash_line
 from hotupgrade_operator.objects.kube.resource import ObjectKey
 from hotupgrade_operator.release.model.condition import ConditionContent, ConditionType, Reason
 from hotupgrade_operator.release.model.revisions import entry, version_name
@@ -42,6 +45,9 @@ def with_outage(
     stalled = conditions[ConditionType.STALLED]
     if stalled.status != "True":
         return conditions
+    if conditions[ConditionType.AVAILABLE].reason == Reason.OTHER_PODS_READY:
+        return conditions
+    status = replace_fields(status, conditions=[])  # those of the reconcile before
     begin = outage(name, status, conditions[ConditionType.HALTED].status == "True")
     return {
         kind: replace(each, message=begin + each.message)
@@ -62,7 +68,7 @@ def with_last_line(message: str, line: str) -> str:
 
 def cause(rejected: HistoryEntry, status: HotUpgradeStatus) -> str:
     if rejected.reason in NOT_STARTED and status.failure_log.lines:
-        return with_last_line(rejected.message, status.failure_log.lines[-1])
+        return with_last_line(rejected.message, crash_line(status.failure_log.lines))
     return rejected.message
 
 
@@ -107,7 +113,8 @@ def describe(
 
 def _is_down(status: HotUpgradeStatus, is_halted: bool) -> bool:
     if not status.ready_pods:
-        return is_halted or status.pods > 0
+        others_serve = any(each.reason == Reason.OTHER_PODS_READY for each in status.conditions)
+        return (is_halted or status.pods > 0) and not others_serve
     # A pod whose process does not start stays ready for as long as its clients wait.
     rejected = entry(status, status.rejected_revision)
     has_no_process = is_halted and rejected is not None and rejected.reason in NOT_STARTED

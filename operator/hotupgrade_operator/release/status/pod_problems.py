@@ -1,5 +1,6 @@
 """Reports which pods have a problem, and what it is."""
 
+from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.resource_status import FailedPod
 from hotupgrade_operator.release.model.standing import Standing, reported
 from hotupgrade_operator.release.model.wanted import AssessedPod
@@ -17,7 +18,9 @@ PROBLEMS = (
 def failed_pods(plan: Plan) -> list[FailedPod]:
     """Returns the entries of status.failedPods."""
     return [
-        FailedPod(name=pod.name, reason=_reason(pod, where), message=problem_of(pod, where))
+        FailedPod(
+            name=pod.name, reason=_detailed_reason(pod, where), message=problem_of(pod, where)
+        )
         for pod, where in with_standing(plan, *PROBLEMS)
     ]
 
@@ -40,6 +43,8 @@ def problem_of(pod: AssessedPod, where: Standing) -> str:
             or "the pod has no launcher: it was created before the HotUpgrade, or while the "
             "operator's webhook did not respond; replace the pod (kubectl rollout restart)"
         )
+    if has_crashed(pod, where):
+        return pod.start_problem
     if agent is None:
         return pod.agent_error
     if where is Standing.FAILED and agent.progress:
@@ -64,8 +69,17 @@ def first_of(count: int, pod: AssessedPod, message: str) -> str:
     return f"{count} pods, {pod.name}: {message}" if count > 1 else f"{pod.name}: {message}"
 
 
-def _reason(pod: AssessedPod, where: Standing) -> str:
+def has_crashed(pod: AssessedPod, where: Standing) -> bool:
+    """A launcher ends with its app. That it does not respond is then not the cause."""
+    return where is Standing.UNREACHABLE and pod.crash_looping and bool(pod.start_problem)
+
+
+def reason_of(pod: AssessedPod, where: Standing) -> str:
+    return FailureReason.PROCESS_EXITED.value if has_crashed(pod, where) else where.value
+
+
+def _detailed_reason(pod: AssessedPod, where: Standing) -> str:
     progress = pod.progress
     if where is Standing.FAILED and progress and progress.reason:
         return progress.reason.value
-    return where.value
+    return reason_of(pod, where)

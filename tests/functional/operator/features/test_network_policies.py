@@ -227,6 +227,12 @@ async def test_upgrade_waits_until_the_pod_reaches_the_host() -> None:
         assert not starts(found)
         assert there.ours() == ["Egress"]
         assert found.network is not None
+        assert found.network.reason != "HostUnreachable", "the new policy may not be in force yet"
+        for policy in there.server.all("networkpolicies"):
+            policy["metadata"]["creationTimestamp"] = "2020-01-01T00:00:00Z"
+        found = await there.network.prepare(find_wanted(observed, world.NOW), made(observed))
+        assert not starts(found)
+        assert found.network is not None
         assert (found.network.reason, found.network.blocking) == ("HostUnreachable", True)
         there.agents.answer = ""
         assert starts(await there.network.prepare(find_wanted(observed, world.NOW), made(observed)))

@@ -21,6 +21,7 @@ from hotupgrade_operator.objects.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.objects.kube.pod_template import Container, Lifecycle
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.objects.records.inspection import InspectionPod, outcome
+from hotupgrade_operator.objects.workload_reader import read_spec
 from hotupgrade_operator.release.model.actions import InspectImage, StartUpgrade
 from hotupgrade_operator.release.model.image_process import ImageFacts, questions
 from hotupgrade_operator.release.model.image_view import ImageView
@@ -160,11 +161,22 @@ def test_the_next_release_tries_a_failed_inspection_again():
     assert released(w).releases == [True]
 
 
-def test_preflight_warns_if_the_chart_allows_no_inspection():
+@pytest.mark.parametrize(
+    ("image", "level", "words"),
+    [
+        ("example.com/orders:1", "Pass", "SIGTERM, unless you name its STOPSIGNAL"),
+        ("docker.io/library/nginx:1.27", "Warn", "such an image usually has SIGQUIT"),
+    ],
+)
+def test_without_inspection_preflight_warns_of_an_image_that_is_known_for_its_signal(
+    image, level, words
+):
     w = image_world(GOOD)
-    w.seen = replace(w.seen, can_follow=False)
+    template = {"spec": {"containers": [{"name": "web", "image": image}]}}
+    w.seen = replace(w.seen, can_follow=False, workload=read_spec({"template": template}))
     w.reconcile()
-    assert "whatever the image's STOPSIGNAL is" in w.message("Preflight")
+    (found,) = (each for each in w.seen.status.preflight if each.check == "StopSignal")
+    assert (found.level, words in found.message) == (level, True)
 
 
 def test_pods_with_the_former_command_of_a_moved_tag_are_replaced_once():

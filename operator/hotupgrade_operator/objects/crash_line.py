@@ -1,0 +1,38 @@
+"""Finds the line of a program's output that says why it has crashed."""
+
+import re
+from collections.abc import Sequence
+
+from hotupgrade_api.plain_text import plain
+from hotupgrade_operator.objects.kube.pod_status import ContainerStatus
+
+OF_LAUNCHER = '{"component":"launcher"'  # begins each of its lines
+MOST_CHARACTERS = 500
+# Frames are indented in Go, Java, Node.js and .NET. The others are what follows them there.
+OF_TRACE = re.compile(r"\s|}$|Node\.js v\d|note: run with `RUST_BACKTRACE|exit status \d")
+BEFORE_TRACE = re.compile(
+    r"panic: |fatal error: |Exception in thread |Caused by: |Unhandled exception"
+    r"|[\w.$]*(Error|Exception)\b"
+)
+
+
+def crash_line(lines: Sequence[str]) -> str:
+    """Returns the last line, unless that is the end of a stack trace. Returns "" without lines."""
+    texts = [line for line in lines if line.strip()]
+    if not texts or not OF_TRACE.match(texts[-1]):
+        return "".join(texts[-1:])
+    if texts[-1].startswith("note: ") and len(texts) > 1:
+        return texts[-2]  # Rust prints no trace by default
+    return next(filter(BEFORE_TRACE.match, reversed(texts)), texts[-1])
+
+
+def how_it_ended(container: ContainerStatus) -> str:
+    """Returns what the kubelet knows of the container's last end, or "". Its message is what the
+    launcher or the app has left, or with FallbackToLogsOnError the end of the log."""
+    if (ended := container.last_end) is None:
+        return ""
+    if container.was_oom_killed:
+        return "it ran out of memory"
+    line = crash_line([each.partition(OF_LAUNCHER)[0] for each in ended.message.splitlines()])
+    status = f"exit status {ended.exit_code}"
+    return f"{status}: {plain(line.strip())[:MOST_CHARACTERS]}" if line else status
