@@ -64,10 +64,12 @@ lint:  ## checks Python, Go and the chart, and builds the manual
 # All checkouts share mypy's cache, one at a time: most of its work is to read the Kubernetes client.
 MYPY_CACHE := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/hotupgrade/mypy
 MYPY = mkdir -p "$(MYPY_CACHE)" && flock "$(MYPY_CACHE)" $(abspath $(BIN))/mypy --cache-dir "$(MYPY_CACHE)/$(1)"
-lint-python: $(VENV)/stamp  ## checks style, types and imports
+lint-python: $(VENV)/stamp  ## checks style, types and imports; the plugin's types also for macOS and Windows
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(call MYPY,source) api operator/hotupgrade_operator sidecar/hotupgrade_agent sidecar/hotupgrade_demo cli deploy bench tools
+	$(call MYPY,macos) --platform darwin cli
+	$(call MYPY,windows) --platform win32 cli
 	cd examples/chat && $(call MYPY,chat) --strict --python-version 3.11 *.py ../web/*.py ../migration/*.py
 	$(BIN)/lint-imports
 

@@ -5,7 +5,10 @@ https://pkg.go.dev/golang.org/x/net/http/httpproxy#Config
 
 import ipaddress
 from urllib.parse import urlsplit
-from urllib.request import getproxies_environment, proxy_bypass
+from urllib.request import (  # type: ignore[attr-defined]  # typeshed lacks the second
+    getproxies_environment,
+    proxy_bypass_environment,
+)
 
 from hotupgrade_api.no_proxy import covers
 
@@ -17,7 +20,8 @@ def proxy_for(url: str) -> str | None:
     proxies = getproxies_environment()
     if is_loopback(host) or covers(proxies.get("no", ""), host):
         return None
-    if proxy_bypass(host + port, proxies):
+    # proxy_bypass would ask the settings of macOS and Windows, which kubectl ignores.
+    if proxy_bypass_environment(host + port, proxies):
         return None
     found = proxies.get(parts.scheme)
     return f"http://{found}" if found and "://" not in found else found
