@@ -317,7 +317,6 @@ reference: $(VENV)/stamp  ## writes the reference pages from the code, and copie
 	$(BIN)/python -m tools.reference_pages
 
 manifests: $(VENV)/stamp crd  ## writes the plain manifest from the chart
-	$(BIN)/python -m tools.chart_defaults
 	$(BIN)/python -m tools.chart deploy/hotupgrade.yaml
 
 dashboard: $(VENV)/stamp  ## writes the Grafana dashboard from deploy/monitoring

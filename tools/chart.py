@@ -35,12 +35,11 @@ def render(
     registry: str = REGISTRY,
     kubernetes: str = "",
     options: Sequence[str] = (),
-    chart: Path = CHART,
 ) -> str:
     """The output of `helm template`. Raises CalledProcessError with the reason in its stderr."""
     if kubernetes:
         options = [*options, "--kube-version", kubernetes]
-    return _helm("template", release, (registry, *values), *options, chart=chart)
+    return _helm("template", release, (registry, *values), *options)
 
 
 def notes(*values: str) -> str:
@@ -49,10 +48,8 @@ def notes(*values: str) -> str:
     return printed.partition("\nNOTES:\n")[2]
 
 
-def _helm(
-    verb: str, release: str, values: Sequence[str], *options: str, chart: Path = CHART
-) -> str:
-    command = [str(binary("helm")), verb, release, str(chart), "--namespace", NAMESPACE, *options]
+def _helm(verb: str, release: str, values: Sequence[str], *options: str) -> str:
+    command = [str(binary("helm")), verb, release, str(CHART), "--namespace", NAMESPACE, *options]
     for value in values:
         command += ["--set", value]
     return subprocess.run(command, check=True, capture_output=True, text=True).stdout

@@ -228,14 +228,12 @@ CURES: dict[Id, Cures] = {
     Id.POD_CANNOT_STOP: {
         "The app must stop first, and the pod was not created for that. A lock, for example, shows "
         "only when the app runs.": "Set `overlap: Never`, and remove `host` from the probes.",
-        "The pod's agent is too old to stop first, or the pod was created to stop first and no "
-        "longer does.": ONCE,
+        "The pod was created to stop first, and no longer does.": ONCE,
     },
     Id.POD_PROBE_OR_HOOK: {
         "A webhook has given the pod an unusable probe or hook.": (
             "Set `spec.health`, or `handoff.podTermination: Ignore`."
         ),
-        "The pod's agent is too old for one of the probes.": ONCE,
     },
     Id.CPU_LIMIT: {
         "The start of a second process would use up [the CPU limit](cluster.md#cpu).": (

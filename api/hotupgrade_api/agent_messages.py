@@ -1,7 +1,6 @@
 """Operator <-> agent: JSON over HTTPS, both sides authenticated.
 
     GET  /v1/status                 -> AgentStatus
-    GET  /v1/status?reasons=A,B     -> the same, with failure reasons that the operator knows
     GET  /v1/status?after=N&wait=S  -> the same, once its sequence > N, or after S seconds
     POST /v1/watch?after=N&wait=S   -> see below
     PUT  /v1/upgrade   UpgradeCommand   -> 202 AgentStatus; the same ID again: 200, no effect
@@ -14,10 +13,10 @@
     PUT  /v1/owner     OwnerUpdate      -> 200 AgentStatus (the HotUpgrade was recreated)
     errors                              -> AgentError with the status code of its code
 
-A watch is answered like a status request that waits, and takes `reasons` too. With `skip=A,B`, it
-also waits while the upgrade is in one of these states. Its body is one byte that the operator holds
-back: when that arrives, the agent answers 204 at once. So a command can follow on the same
-connection at any time. After another answer, the byte is due within 10 s.
+A watch is answered like a status request that waits. With `skip=A,B`, it also waits while the
+upgrade is in one of these states. Its body is one byte that the operator holds back: when that
+arrives, the agent answers 204 at once. So a command can follow on the same connection at any time.
+After another answer, the byte is due within 10 s.
 
 The agent authenticates with AgentStatus.token: a ServiceAccount token of its pod for the audience
 hotupgrade.io/agent. The operator's TokenReview must return the UID of the pod.
@@ -117,15 +116,15 @@ class UpgradeCommand(TargetedCommand, frozen=True, kw_only=True):
     configuration: Configuration | None = None  # None: no restart is known
     stop_delay_seconds: Seconds = 0  # the sleep of the container's preStop hook
     drains_at_flip: bool = False  # the old process is not kept, because other pods wait for its end
-    stop_first: StopFirst | None = None  # only for an agent that reports `stopsFirst`
-    init: InitRuns | None = None  # the same
+    stop_first: StopFirst | None = None
+    init: InitRuns | None = None
 
 
 class WeightRequest(TargetedCommand, frozen=True, kw_only=True):
     """The share of new connections, in percent, that the new process gets while it holds."""
 
     weight: Percent
-    seen: int | None = None  # Progress.commands that the sender knew; None: older operator
+    seen: int  # Progress.commands that the sender knew
     retire: bool = False  # with weight 100: drain the old process; a rollback starts it again
 
 
@@ -133,7 +132,7 @@ class PermitRequest(TargetedCommand, frozen=True, kw_only=True):
     """How far an upgrade that stops first may go. A permit to stop is never taken back."""
 
     permit: Permit
-    seen: int | None = None  # as in WeightRequest
+    seen: int  # as in WeightRequest
     service_ports: ServicePorts | None = None  # with a permit to stop; None: all are guarded
 
 
@@ -144,7 +143,7 @@ ProvenPorts = Annotated[list[int], msgspec.Meta(max_length=MOST_PROVEN_PORTS)]
 class PromoteRequest(TargetedCommand, frozen=True, kw_only=True):
     """Ends the hold, or the rollback window, now."""
 
-    seen: int | None = None  # as in WeightRequest
+    seen: int  # as in WeightRequest
     prove: bool = False  # the window ran out: a probation follows if the version had no users
     proven_ports: ProvenPorts = []  # those of all pods; they need no probation
 
@@ -169,7 +168,7 @@ class ReachAnswer(Wire, frozen=True, kw_only=True):
 class TrustUpdate(Wire, frozen=True, kw_only=True):
     pod_uid: str
     ca_bundle: str  # PEM
-    replaces: str = ""  # AgentStatus.trust that the sender knew; empty: older operator
+    replaces: str  # AgentStatus.trust that the sender knew
 
 
 class OwnerUpdate(Wire, frozen=True, kw_only=True):
@@ -178,7 +177,7 @@ class OwnerUpdate(Wire, frozen=True, kw_only=True):
 
     pod_uid: str
     hot_upgrade_uid: str
-    replaces: str | None = None  # the owner that the sender knew; None: older operator
+    replaces: str  # the owner that the sender knew
 
 
 class Progress(Wire, frozen=True, kw_only=True):
@@ -243,10 +242,11 @@ class AgentStatus(Wire, frozen=True, kw_only=True):
     token: str = ""
     hot_upgrade_uid: str = ""  # the pod's HotUpgrade; empty: none yet
     trust: str = ""  # digest of the CA bundle, see trust_digest
-    store_room_bytes: Bytes | None = None  # free space; None: older agent
-    watchable: bool = False  # it answers /v1/watch; False: older agent
-    all_probes: bool = False  # it sends probes of kind grpc and exec; False: older agent
-    stops_first: bool = False  # it knows UpgradeCommand.stopFirst; False: older agent
+    store_room_bytes: Bytes | None = None  # free space
+    # These three are always sent as true. Only the operator of 0.4.0 reads them.
+    watchable: bool = False
+    all_probes: bool = False
+    stops_first: bool = False
     objects: ObjectChanges | None = None  # None: it watches no ConfigMap or Secret
     launchers: Launchers | None = None  # None: the pod has no twin
     v: int = 1

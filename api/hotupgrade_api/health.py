@@ -7,8 +7,7 @@ import msgspec
 from hotupgrade_api.scalars import Port, Scheme
 from hotupgrade_api.wire import Wire
 
-LATER_KINDS = ("grpc", "exec")  # only for an agent that reports `allProbes`
-KINDS = ("httpGet", "tcpSocket", *LATER_KINDS)
+KINDS = ("httpGet", "tcpSocket", "grpc", "exec")
 
 
 class HttpGet(Wire, frozen=True, kw_only=True):
@@ -97,4 +96,4 @@ class Startup(Wire, frozen=True, kw_only=True):
     steady_seconds: int = 0  # from the first to the last probe of readiness' successThreshold
     ready_successes: int = 1  # that successThreshold
     unready_seconds: int = 40  # until the kubelet calls a pod unready whose readiness probe fails
-    liveness_delay_seconds: int = 3600  # its initialDelaySeconds; older operators do not say it
+    liveness_delay_seconds: int = 3600  # its initialDelaySeconds

@@ -23,7 +23,7 @@ class InjectionRecord(Wire, frozen=True, kw_only=True):
     only because the pod stops first.
 
     command, handoff: those of the spec that the container started with; empty if the pod is older
-    than its HotUpgrade. handoff is also None if an older release injected the pod.
+    than its HotUpgrade.
     command_of_image: the command was left to the image.
 
     without_spec: the webhook found no HotUpgrade. suspended: status.injection had a problem.

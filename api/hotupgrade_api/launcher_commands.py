@@ -49,8 +49,7 @@ class Program(Wire, frozen=True, kw_only=True):
 
 
 class StartConfiguration(Wire, frozen=True, kw_only=True):
-    """Variables that take the place of the container's. Send it only to a launcher that has
-    reported `configurable`."""
+    """Variables that take the place of the container's."""
 
     variables: dict[str, str] = {}
     keep: bool = False
@@ -107,7 +106,7 @@ class StartCommand(Wire, frozen=True, kw_only=True, tag_field="command", tag="st
     launcher ignores them.
 
     unless_serving: the sender has seen no process with weight 100 that starts or serves. If there
-    is one now, the answer is `Busy`. An older launcher ignores it.
+    is one now, the answer is `Busy`.
     """
 
     upgrade: Id
@@ -157,7 +156,7 @@ class ResumeCommand(Wire, frozen=True, kw_only=True, tag_field="command", tag="r
 class ProbeCommand(Wire, frozen=True, kw_only=True, tag_field="command", tag="probe"):
     """Run a command with the files and variables of the new process generation. Its connections
     reach that one at any weight. The answer comes at its end, and has `probed`. Unsupported in mode
-    signal; Invalid for an older launcher. Without `upgrade`, it asks the process that serves, in
+    signal. Without `upgrade`, it asks the process that serves, in
     any mode; Busy if none does in this container."""
 
     upgrade: Id = ""

@@ -202,11 +202,12 @@ class LauncherStatus(Wire, frozen=True, kw_only=True):
     reason: str = ""  # why this mode
     hot_capable: bool = True
     launcher_version: str = ""
-    configurable: bool = False  # `start` takes a configuration; False: older launcher
-    stops_first: bool = False  # `start` takes stopFirst; False: older launcher
-    searches_path: bool = False  # `replaces` may be a program in PATH; False: older launcher
+    # These three are true on Linux. The operator of 0.4.0 reads them.
+    configurable: bool = False
+    stops_first: bool = False  # `start` takes stopFirst
+    searches_path: bool = False
     no_listener: bool = False  # it is not hot capable only because the app listens nowhere
-    architecture: str = ""  # of its node, such as amd64; empty: older launcher
+    architecture: str = ""  # of its node, such as amd64
     revision: str = "image"  # of the serving process
     version: str = ""
     base: Base = Base()

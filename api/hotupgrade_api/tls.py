@@ -66,7 +66,7 @@ def show(context: ssl.SSLContext, pem: bytes) -> None:
 def _memory_file(name: str) -> int:
     """A Python that was built for an old libc, as that of conda-forge, lacks os.memfd_create."""
     if hasattr(os, "memfd_create"):
-        return os.memfd_create(name)
+        return int(os.memfd_create(name))  # it has no type for macOS and Windows
     import ctypes  # noqa: PLC0415  (it would cost memory in each pod)
 
     close_on_exec = 1

@@ -12,7 +12,7 @@ class Wire(msgspec.Struct, frozen=True, kw_only=True, rename="camel", omit_defau
     """A frozen value, camelCase on the wire; fields equal to their default are left out.
 
     Subclasses repeat frozen and kw_only: msgspec inherits only the first, type checkers neither.
-    Unknown fields are ignored: a peer may be up to two releases newer.
+    Unknown fields are ignored: a peer may be of a later release.
     """
 
 

@@ -149,5 +149,3 @@ monitoring:  # the custom resources need the Prometheus Operator; docs/monitor.m
   dashboard:  # a ConfigMap for the sidecar of Grafana, which selects it by label
     enabled: false
     labels: {grafana_dashboard: "1"}
-
-keysDigest: "c99b0ab0dabd"  # do not set: tells the values of this release from those that --reuse-values kept

@@ -11,6 +11,7 @@ The modules and packages. Each may import only those listed before it (`make lin
     folders      programs that are folders, on the store's volume
     stored_settings  the values of ConfigMaps and Secrets, in memory if the pod allows it
     store        the volume with staged artifacts and the journal
+    migration    brings a store of an earlier format up to date
     launcher     the clients of the launchers' sockets, and the launchers' replacement
     telemetry    metrics
     fetch        downloads, verifies and stages artifacts

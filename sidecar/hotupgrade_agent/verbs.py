@@ -12,6 +12,7 @@ from hotupgrade_agent.boot import BootFailed, boot, finish_boot, lost_revision, 
 from hotupgrade_agent.certificate import pem_from_child
 from hotupgrade_agent.fetch.retry import AGENT_RETRIES
 from hotupgrade_agent.install import program
+from hotupgrade_agent.migration import migrate
 from hotupgrade_agent.settings import Settings, SettingsError, start_logging
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.stored_settings import OF_OTHERS
@@ -56,10 +57,7 @@ async def serve(settings: Settings, listener: socket.socket | None) -> None:
     await finish_boot(store, settings)  # before that, there is no launcher and nothing to report
     _note_watched_objects(store, settings)
     announce_ports(settings)
-    try:
-        store.hide_earlier_values()
-    except OSError as error:  # the store may be full
-        log.warning("cannot hide the values that an earlier release has stored: %s", error)
+    migrate(store)
     pem = pem_from_child(settings.pod_name[:64])
     # Imported here: boot does not need them, and that child's memory does not come on top of them.
     from hotupgrade_agent.server.aiohttp_import import import_aiohttp  # noqa: PLC0415

@@ -72,7 +72,7 @@ def _answer(command: str, kubeconfig: Path) -> Answer:
             main()
         except SystemExit as ended:
             code = int(ended.code or 0)
-    text = output.getvalue()
+    text = output.getvalue().replace(str(kubeconfig), "KUBECONFIG")
     is_json = "json" in words and text
     return Answer(command, code, _without_texts(json.loads(text)) if is_json else None)
 

@@ -3,7 +3,9 @@
 from pathlib import Path
 from typing import Any
 
-RELEASED = sorted((Path(__file__).parent / "released").iterdir())
+FOLDER = Path(__file__).parent / "released"
+LATEST = FOLDER / "0510b2d5"  # its names and its programs must keep working
+RELEASED = sorted(each for each in FOLDER.iterdir() if (each / "documents").exists())
 
 
 def forgotten(before: Any, now: Any, path: str = "") -> list[str]:

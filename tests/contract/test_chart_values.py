@@ -1,7 +1,6 @@
 """The chart's values: what is wrong is refused before it is installed, and all are described."""
 
 import json
-import shutil
 import subprocess
 from collections.abc import Iterator
 from typing import Any
@@ -10,7 +9,7 @@ import pytest
 import yaml
 
 from hotupgrade_operator.runtime.agent_resources import DEFAULT
-from tools import chart_defaults
+from tests.contract.releases import LATEST
 from tools.chart import CHART, parsed, render
 
 pytestmark = pytest.mark.needs("Helm")
@@ -166,7 +165,7 @@ def test_every_value_that_may_be_set_is_shown_with_its_default() -> None:
     for path, _ in properties(SCHEMA):
         found = values
         for part in path.removeprefix(".").split("."):
-            assert part in found or path == ".global", path
+            assert part in found or path in (".global", ".keysDigest"), path
             found = found.get(part)
 
 
@@ -174,31 +173,11 @@ def test_charts_of_charts_may_pass_their_globals() -> None:
     render("global.imageRegistry=example.com")
 
 
-def test_added_values_are_up_to_date():
-    for file, content in chart_defaults.files().items():
-        assert file.read_text() == content, "run `make manifests`"
+def test_copy_of_the_released_values_is_accepted():
+    """Users edit the output of `helm show values`, and give it to each `helm upgrade`."""
+    assert parsed(render(options=["--values", str(LATEST / "values.yaml")]))
 
 
-@pytest.mark.parametrize(
-    "released", chart_defaults.RELEASED_VALUES, ids=lambda path: path.parent.name
-)
-@pytest.mark.parametrize(
-    "values",
-    [
-        "operator.replicas=2",
-        "images.enabled=true,agent.artifacts.httpProxy=http://proxy:3128,istio.enabled=true",
-        "operator.resources=null,networkPolicy.enabled=false",
-    ],
-)
-def test_reused_values_of_a_release_get_the_newer_defaults(released, values, tmp_path):
-    """`helm upgrade --reuse-values` puts the old values in place of the chart's."""
-    chart = shutil.copytree(CHART, tmp_path / "hotupgrade")
-    shutil.copy(released, chart / "values.yaml")
-    # This default was lowered. Reused values keep their own.
-    kept = yaml.safe_load(released.read_text())["agent"]["resources"]["requests"]["memory"]
-    assert render(values, chart=chart) == render(f"{values},agent.resources.requests.memory={kept}")
-
-
-def test_null_removes_a_default_that_the_first_release_did_not_have():
+def test_null_removes_a_default():
     assert "AGENT_NO_PROXY" in render()
     assert "AGENT_NO_PROXY" not in render("agent.artifacts.noProxy=null")

@@ -102,3 +102,14 @@ def test_routes_get_their_weights_back(annotated: Path) -> None:
         assert route.weights() == [90, 10]
         route.until(route.is_restored)
         assert route.weights() == [100, 0]
+
+
+def test_upgrade_under_way_is_recorded_once_after_the_first_version(annotated: Path) -> None:
+    """Formats 1 and 2 have only status.history."""
+    operator = operated(annotated)
+    revision = operator.seen.status.update_revision
+    operator.reconcile()
+    first, under_way = operator.seen.status.upgrades
+    assert (first.number, first.revision, first.result) == (1, "image", "Stable")
+    assert (under_way.number, under_way.revision, under_way.result) == (2, revision, "")
+    assert under_way.started_at

@@ -4,15 +4,14 @@
 """
 
 import json
-from pathlib import Path
 
 import pytest
 
+from tests.contract.releases import LATEST, RELEASED
 from tests.e2e.release import NAME, helm
 from tools.chart import CHART
 
-RELEASED = sorted((Path(__file__).parents[1] / "contract/released").iterdir())
-pytestmark = pytest.mark.parametrize("folder", RELEASED, ids=lambda folder: folder.name)
+each_release = pytest.mark.parametrize("folder", RELEASED, ids=lambda folder: folder.name)
 
 
 def manifest(stored):
@@ -20,17 +19,22 @@ def manifest(stored):
     return {**fields, "metadata": {"name": "web"}}
 
 
-def test_released_specs_and_values_are_accepted(folder, operator):
+@each_release
+def test_released_specs_are_accepted(folder, operator):
     files = sorted(folder.rglob("HotUpgrade.json"))
     assert files
     for file in files:
         wanted = manifest(json.loads(file.read_text()))
         assert operator.cluster.refusal("default", wanted) == "", file
-    values = (f"--values={folder / 'values.yaml'}", "--set=image.registry=localhost")
+
+
+def test_released_values_are_accepted(operator):
+    values = (f"--values={LATEST / 'values.yaml'}", "--set=image.registry=localhost")
     done = helm("upgrade", NAME, str(CHART), *values, "--dry-run=server")
     assert done.returncode == 0, done.stderr
 
 
+@each_release
 def test_operator_goes_on_from_a_released_status(folder, namespace):
     """Without the workload, it has no reason to change the history or the stable version."""
     stored = json.loads((folder / "documents/HotUpgrade.json").read_text())

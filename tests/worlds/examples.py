@@ -37,7 +37,7 @@ def pod(name: str, image: str = "app:1") -> PodObservation:
         sequence=0,
         agent_version="1",
         base=Base(image=image),
-        launcher=LauncherStatus(sequence=1, mode=Mode.TRANSPARENT, configurable=True),
+        launcher=LauncherStatus(sequence=1, mode=Mode.TRANSPARENT),
         hot_upgrade_uid="u",
         trust="t",
     )

@@ -41,7 +41,6 @@ class Agents:
     error: Exception | None = None
     calls: list[str] = field(default_factory=list)
     called: asyncio.Event = field(default_factory=asyncio.Event)
-    watchable: bool = True
     connected: bool = True
     skipped: dict[str, tuple[PodState, ...]] = field(default_factory=dict)  # by the last watch
     watches: dict[str, asyncio.Future[AgentStatus | None]] = field(default_factory=dict)
@@ -74,7 +73,6 @@ class Agents:
             agent_version="1",
             launcher=self.launcher,
             progress=self.progress.get(pod_uid),
-            watchable=self.watchable,
         )
 
 

@@ -65,7 +65,7 @@ class SimulatedPods:
         found = self.find(name)
         assert found.agent is not None
         if found.agent.launcher is None:
-            launcher = LauncherStatus(sequence=1, mode=Mode.TRANSPARENT, configurable=True)
+            launcher = LauncherStatus(sequence=1, mode=Mode.TRANSPARENT)
             self.change(found, launcher=launcher, revision=found.agent.committed_revision)
             bad = is_bad(found.agent.committed_revision)
             self.put(msgspec.structs.replace(self.find(name), ready=not bad, crash_looping=False))

@@ -21,7 +21,6 @@ class StoppingAgents(AgentJournals):
         for pod in (pod for pod in self.seen.pods if pod.responds):
             record = replace(pod.record, stop_first=True)
             self.put(replace(pod, record=record, has_readiness_gate=True))
-            self.change(pod, stops_first=True, launcher=replace(pod.launcher, stops_first=True))
 
     def exit_after_stop(self, pod, times=1):
         """The new process exits, and then those of the agent's tries. Its next one does not begin

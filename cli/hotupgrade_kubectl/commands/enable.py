@@ -48,7 +48,6 @@ NO_WHOLE_IMAGES = (
     "Scope Image would suit it better, but the operator refuses that. Install the chart of "
     "hotupgrade with images.whole: true, and run this command again with --scope Image."
 )
-NEEDS_WHOLE_IMAGES = "If the chart of hotupgrade lacks images.whole, add --scope Path."
 CHECKS: dict[str, str] = {
     InjectionCheck.DRY_RUN: "a dry run of a pod with the launcher and the agent",
     InjectionCheck.TRIAL: "a short-lived pod to pull and start the agent's image, for up to "
@@ -104,17 +103,13 @@ async def enable(cluster: Cluster, console: Console, errors: Console, asked: Ena
         )
         changes = replace(changes, spec=access.spec)
         is_put_off = changes.is_releasing and _adds_later(asked, changes, workload, whole_images)
-        changes, fallback, hints = _choose(asked, changes, workload, whole_images)
+        changes, hints = _choose(asked, changes, workload, whole_images)
         lines = _explain(workload, changes.spec, HotUpgradeStatus(), whole_images=whole_images)
         for line in await _about_autoscalers(cluster, changes, whole, workload, whole_images):
             show_whole_line(console, f"# {line}" if asked.as_yaml else line)
         if not asked.dry_run:
-            spec, status = await _write(cluster, errors, asked, changes, fallback)
-            lines = _explain(
-                workload, spec, status, whole_images=whole_images and spec is not fallback
-            )
-            hints = [NO_WHOLE_IMAGES] if spec is fallback else hints
-            changes = replace(changes, spec=spec)
+            status = await _write(cluster, errors, asked, changes)
+            lines = _explain(workload, changes.spec, status, whole_images=whole_images)
         lines += [*hints, *[AFTER_RELEASE] * is_put_off, *access.lines]
     except (CannotEnable, NotInjected, msgspec.DecodeError) as error:
         raise CannotEnable(f"cannot enable {what}: {error}") from error
@@ -181,9 +176,8 @@ async def _find_changes(
 
 def _choose(
     asked: Enable, changes: _Changes, workload: Workload, whole_images: bool
-) -> tuple[_Changes, Object | None, list[str]]:
-    """An older chart does not say that it lacks images.whole, so this also returns the spec to
-    write if the operator refuses scope Image. Last come lines for people. Raises NotInjected."""
+) -> tuple[_Changes, list[str]]:
+    """Also returns lines for people. Raises NotInjected."""
 
     def choice(*, is_allowed: bool) -> Object:
         options = Options(asked.scope, asked.overlap, is_allowed, changes.is_releasing)
@@ -193,12 +187,9 @@ def _choose(
         return revised(changes.spec, workload, options, former)
 
     best = choice(is_allowed=True)
-    if _scope(best) in (_scope(changes.spec), OciScope.PATH):
-        return replace(changes, spec=best), None, []
-    plain = choice(is_allowed=False)
-    if not whole_images:
-        return replace(changes, spec=plain), None, [NO_WHOLE_IMAGES]
-    return replace(changes, spec=best), plain, [NEEDS_WHOLE_IMAGES] * asked.dry_run
+    if whole_images or _scope(best) in (_scope(changes.spec), OciScope.PATH):
+        return replace(changes, spec=best), []
+    return replace(changes, spec=choice(is_allowed=False)), [NO_WHOLE_IMAGES]
 
 
 async def _is_releasing(cluster: Cluster, changes: _Changes, workload: Workload) -> bool:
@@ -276,9 +267,9 @@ async def _about_autoscalers(
 
 
 async def _write(
-    cluster: Cluster, errors: Console, asked: Enable, changes: _Changes, fallback: Object | None
-) -> tuple[Object, HotUpgradeStatus]:
-    """Returns the spec that the operator has accepted. fallback: one with scope Path."""
+    cluster: Cluster, errors: Console, asked: Enable, changes: _Changes
+) -> HotUpgradeStatus:
+    """Returns the status with which the operator has accepted the spec."""
     name, spec = changes.name, changes.spec
     if changes.stored is None:
         whole = enabling.new_hot_upgrade(name, cluster.namespace, spec, changes.notes)
@@ -287,11 +278,6 @@ async def _write(
         notes = {"metadata": {"annotations": changes.notes}} if changes.notes else {}
         await cluster.patch_hot_upgrade(name, {"spec": changes.added, **notes})
     status = await _checked(cluster, errors, name, asked.seconds)
-    if status.phase == Phase.INVALID and fallback is not None:
-        spec, handoff = fallback, dict.fromkeys(spec["handoff"]) | fallback["handoff"]
-        added = {"artifact": {"source": {"oci": {"scope": None}}}, "handoff": handoff}
-        await cluster.patch_hot_upgrade(name, {"spec": added})
-        status = await _checked(cluster, errors, name, asked.seconds)
     if status.phase == Phase.INVALID:
         why = next((c.message for c in status.conditions if c.type == "Ready"), "")
         stays = await _take_back(cluster, changes)
@@ -300,7 +286,7 @@ async def _write(
         raise CannotEnable(f"{status.injection.problem}; {await _take_back(cluster, changes)}")
     if not changes.has_label:
         await cluster.patch_template(asked.workload, {"metadata": {"labels": {LABEL_NAME: name}}})
-    return spec, status
+    return status
 
 
 async def _checked(

@@ -10,7 +10,6 @@ from datetime import datetime
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
 from hotupgrade_kubectl.client.api_request import CannotReach, NotFound
 from hotupgrade_kubectl.client.cluster import Cluster
-from hotupgrade_kubectl.objects import older_status
 from hotupgrade_operator.for_plugin import failures, logs
 from hotupgrade_operator.for_plugin.objects import format_time
 from hotupgrade_operator.for_plugin.statuses import revisions
@@ -37,8 +36,7 @@ async def _read(
     has_not_started = rejected.reason in failures.NOT_STARTED
     if not has_not_started or status.failure_log.lines or not status.upgrades:
         return ""
-    failed = rejected.pod or older_status.failed_pod(rejected)
-    if (pod := next((p for p in await cluster.pods(name) if p.name == failed), None)) is None:
+    if (pod := next((p for p in await cluster.pods(name) if p.name == rejected.pod), None)) is None:
         return ""
     since, twin = status.upgrades[-1].started_at, pod.record.twin
     period = {

@@ -23,7 +23,7 @@ from hotupgrade_kubectl.objects.hot_upgrade import (
 from hotupgrade_kubectl.objects.snapshot import Snapshot
 from hotupgrade_kubectl.output import status_tree, tables
 from hotupgrade_kubectl.output.console import show_json, show_line, show_table
-from hotupgrade_operator.for_plugin.statuses import records_of, revisions
+from hotupgrade_operator.for_plugin.statuses import revisions
 
 WATCH_SECONDS = 1.0
 UNCHECKED = "the status may be old"
@@ -87,7 +87,7 @@ async def history(cluster: Cluster, console: Console, name: str, as_json: bool) 
     found, warnings = await compared(cluster, await cluster.hot_upgrade(name))
     if as_json:
         show_json(console, _history_json(found.status))
-    elif records_of(found.status):
+    elif found.status.upgrades:
         show_table(console, tables.history(shown(found), clock.now()))
     else:
         console.print("no upgrade yet: the pods run their image's program")
@@ -107,9 +107,7 @@ def _doubts(found: list[HotUpgrade]) -> list[str]:
 
 
 def _history_json(status: HotUpgradeStatus) -> object:
-    """Each upgrade also has the keys of status.history, which earlier releases printed."""
-    if not status.upgrades:
-        return status.history
+    """Each upgrade also has the keys of status.history."""
     entries = []
     for record in status.upgrades:
         known = revisions.entry(status, record.revision) or HistoryEntry(revision=record.revision)

@@ -10,7 +10,6 @@ from rich.console import Console
 from hotupgrade_kubectl.client.api_request import Busy, CannotReach, Forbidden, NotFound, Refused
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.command_failed import CommandFailed
-from hotupgrade_kubectl.objects import older_status
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.objects.staleness import ADVICE, Counts, has_counts
 from hotupgrade_kubectl.output.console import show_line
@@ -19,7 +18,6 @@ from hotupgrade_operator.for_plugin.objects import WORKLOAD_KINDS, Workload, fol
 from hotupgrade_operator.for_plugin.statuses import Reason, may_roll, revisions
 
 POLL_SECONDS = 0.5
-NOTICE_SECONDS = 10.0  # for an older operator to notice a new image of a followed workload
 REFUSED_SECONDS = 30.0  # an API server that starts refuses requests until it has read the roles
 PULL_SECONDS = 60.0  # a node tries three times meanwhile
 
@@ -70,16 +68,16 @@ def _failure(message: str, more: list[str]) -> CommandFailed:
 async def _states(cluster: Cluster, name: str) -> AsyncGenerator[_State, None]:
     """One for each poll, without end."""
     clock = asyncio.get_running_loop().time
-    has_answered, noticed, refused_at, pulled_at, has_rolled = False, None, None, clock(), False
+    has_answered, was_read, refused_at, pulled_at, has_rolled = False, False, None, clock(), False
     while True:
         try:
             found = await cluster.hot_upgrade(name)
             has_answered = True
-            state = await _state(cluster, found, noticed is None or clock() < noticed, has_rolled)
+            state = await _state(cluster, found, has_rolled)
             refused_at, has_rolled = None, has_rolled or state.rolls
         except Refused as error:
             refused_at = refused_at or clock()
-            if noticed is None or clock() - refused_at > REFUSED_SECONDS:
+            if not was_read or clock() - refused_at > REFUSED_SECONDS:
                 raise
             state = _State(str(error))
         except CannotReach as error:
@@ -88,17 +86,14 @@ async def _states(cluster: Cluster, name: str) -> AsyncGenerator[_State, None]:
             if not has_answered:
                 raise
             state = _State(str(error))
-        # Not from the start: an API server that is too busy for us holds up the operator, too.
-        if state.found and noticed is None:
-            noticed = clock() + NOTICE_SECONDS
+        was_read = was_read or state.found is not None
         pulled_at = pulled_at if state.cannot_pull else clock()
         yield replace(state, failed=True) if clock() - pulled_at > PULL_SECONDS else state
         await asyncio.sleep(POLL_SECONDS)
 
 
-async def _state(cluster: Cluster, found: HotUpgrade, is_early: bool, has_rolled: bool) -> _State:
-    """is_early: the operator may not have noticed a new image yet. has_rolled: an earlier poll has
-    seen a rolling update. Raises CannotReach."""
+async def _state(cluster: Cluster, found: HotUpgrade, has_rolled: bool) -> _State:
+    """has_rolled: an earlier poll has seen a rolling update. Raises CannotReach."""
     if not found.is_observed:
         return _State("the operator has not seen it yet")
     if found.open_request:
@@ -124,11 +119,9 @@ async def _state(cluster: Cluster, found: HotUpgrade, is_early: bool, has_rolled
     # An old status is not printed: after `undo`, it still describes the failure before.
     text, done = found.doubt or progress(found), done and not found.stale
     if follows:
-        if not status.workload_generation:
-            done = done and older_status.has_rolled_out(status, workload)
-            failed = failed and older_status.is_current(status, workload, is_early)
-        elif status.workload_generation != workload.generation:
-            done = failed = False
+        if status.workload_generation != workload.generation:
+            # The status has none if the operator has refused to follow the image.
+            done, failed = False, failed and not status.workload_generation
         # If running pods cannot pull the image, new pods may still get it from a mirror.
         failed = failed and not (_is_unavailable(found) and may_roll(found.spec))
     elif status.halted_template and status.workload_generation != workload.generation:

@@ -7,9 +7,8 @@ import msgspec
 from hotupgrade_api.artifact import IMAGE_REVISION, Artifact
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import ANNOTATION_REQUEST
-from hotupgrade_api.resource_status import DeliveryStatus, HotUpgradeStatus, Phase
+from hotupgrade_api.resource_status import HotUpgradeStatus, Phase
 from hotupgrade_api.spec import HotUpgradeSpec
-from hotupgrade_kubectl.objects import older_status
 from hotupgrade_kubectl.objects.staleness import (
     CountedWorkload,
     Counts,
@@ -130,15 +129,7 @@ class HotUpgrade(msgspec.Struct, frozen=True):
     @property
     def is_halted(self) -> bool:
         """A version has failed, and pods keep it, because it may have changed their data."""
-        is_stated = any(each.type == ConditionType.HALTED for each in self.status.conditions)
-        return (
-            self.is_true(ConditionType.HALTED) if is_stated else older_status.is_halted(self.status)
-        )
-
-    @property
-    def delivery(self) -> DeliveryStatus:
-        stated = self.status.delivery
-        return stated if stated.way else older_status.delivery(self.spec, self.status)
+        return self.is_true(ConditionType.HALTED)
 
     def keeps_failed(self, revision: str) -> bool:
         """Whether a pod with this revision has the version that has failed."""
@@ -178,7 +169,7 @@ class StoredHotUpgrade(msgspec.Struct, frozen=True):
 
     def read(self) -> HotUpgrade:
         try:
-            status = decode(self.status, HotUpgradeStatus)
+            status = statuses.migrate(decode(self.status, HotUpgradeStatus))
         except msgspec.DecodeError as error:
             return HotUpgrade(
                 self.metadata, statuses.UNREAD, problem=f"cannot read status: {error}"

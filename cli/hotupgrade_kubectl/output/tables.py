@@ -8,7 +8,7 @@ from rich.table import Table
 from hotupgrade_api.http_url import without_secrets
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.output.age import age
-from hotupgrade_operator.for_plugin.statuses import records_of, upgrade_records
+from hotupgrade_operator.for_plugin.statuses import upgrade_records
 
 
 def listing(found: Iterable[HotUpgrade], all_namespaces: bool, now: datetime) -> Table:
@@ -37,7 +37,7 @@ def listing(found: Iterable[HotUpgrade], all_namespaces: bool, now: datetime) ->
 def history(hot_upgrade: HotUpgrade, now: datetime) -> Table:
     """The newest first."""
     columns = ["REVISION", "VERSION", "RESULT", "AGE", "STARTED", "DURATION", "METHOD", "AUTHOR"]
-    records = records_of(hot_upgrade.status)
+    records = hot_upgrade.status.upgrades
     measured = any(each.metrics for each in records)
     table = new_table([*columns, *["MEASURED"] * measured, "WHY"])
     stable = upgrade_records.running(records)

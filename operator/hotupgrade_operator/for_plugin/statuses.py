@@ -8,12 +8,12 @@ from hotupgrade_api.request import Request
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.objects.kube.resource import ObjectKey
+from hotupgrade_operator.objects.migration import migrate
 from hotupgrade_operator.release.delivery.facts import Facts
 from hotupgrade_operator.release.delivery.table import delivery, may_roll
 from hotupgrade_operator.release.model import causes, condition, revisions
 from hotupgrade_operator.release.model.condition import ConditionType, PreflightCheck, Reason
 from hotupgrade_operator.release.model.image_source import followed_scope
-from hotupgrade_operator.release.model.memory import records_of
 from hotupgrade_operator.release.model.metric_results import PAUSING
 from hotupgrade_operator.release.model.observation import UNREAD, Observation
 from hotupgrade_operator.release.model.resolution import Invalid, Resolved

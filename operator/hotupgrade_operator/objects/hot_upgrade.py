@@ -16,6 +16,7 @@ from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.objects.kube.managed_fields import UNKNOWN, Authors, ManagedFields, authors
 from hotupgrade_operator.objects.kube.resource import ObjectKey
+from hotupgrade_operator.objects.migration import migrate
 
 # The status repeats the spec that is in force, and etcd takes 1.5 MiB for both.
 MAX_SPEC_BYTES = 256 << 10
@@ -83,7 +84,7 @@ class HotUpgradeObject(msgspec.Struct, frozen=True, dict=True):
 
     @cached_property
     def _status(self) -> HotUpgradeStatus:
-        return decode(self.status, HotUpgradeStatus)
+        return migrate(decode(self.status, HotUpgradeStatus))
 
 
 @dataclass(frozen=True)

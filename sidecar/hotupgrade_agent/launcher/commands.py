@@ -8,7 +8,6 @@ from hotupgrade_agent.upgrade.journal import Journal, upgrade_id
 from hotupgrade_agent.upgrade.start_times import shortens_gap
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.handoff import HandoffResources
-from hotupgrade_api.later_reasons import NEAREST
 from hotupgrade_api.launcher_commands import (
     KeepCommand,
     LauncherHandoff,
@@ -70,9 +69,8 @@ def disown(upgrade: str) -> RollbackCommand:
 
 
 def rollback(journal: Journal) -> RollbackCommand:
-    """Only with reasons that a launcher of the first release knows, too."""
     reason = journal.progress.reason or FailureReason.REQUESTED
-    known = {r.value for r in TakenBack} - {r.value for r in NEAREST}
+    known = {r.value for r in TakenBack}
     return RollbackCommand(
         upgrade=journal.command.id,
         reason=TakenBack(reason.value if reason.value in known else TakenBack.REQUESTED.value),

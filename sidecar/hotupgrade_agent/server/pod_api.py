@@ -45,7 +45,7 @@ class PodApi:
             raise Refused(AgentErrorCode.INVALID, f"cannot read caBundle: {error}") from error
         current = trust_digest(self.listener.ca_bundle)
         if trust_digest(update.ca_bundle) != current:
-            _check_replaced(update.replaces or None, current)
+            _check_replaced(update.replaces, current)
         log.info("audit: trust updated")
         self.store.write_trust(update.ca_bundle)
         await self.listener.trust(update.ca_bundle)
@@ -59,11 +59,11 @@ class PodApi:
             _check_replaced(update.replaces, current)
         log.info("audit: owned by HotUpgrade %s, before %s", update.hot_upgrade_uid, current)
         self.store.write_owner(update.hot_upgrade_uid)
-        return await self.status.answer(request)
+        return await self.status.answer()
 
 
-def _check_replaced(seen: str | None, current: str) -> None:
-    """seen: the value that the sender wanted to replace; None: an older operator did not say."""
-    if seen not in (None, current):
+def _check_replaced(seen: str, current: str) -> None:
+    """seen: the value that the sender wanted to replace."""
+    if seen != current:
         why = f"cannot replace {seen!r}: the value is {current!r} by now"
         raise Refused(AgentErrorCode.CONFLICT, why)

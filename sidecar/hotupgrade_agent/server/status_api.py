@@ -17,7 +17,7 @@ from hotupgrade_agent.server.target import Target
 from hotupgrade_agent.settings import Settings
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade.refusal import Refused
-from hotupgrade_api import clock, later_reasons
+from hotupgrade_api import clock
 from hotupgrade_api.agent_messages import AgentErrorCode, AgentStatus, trust_digest
 from hotupgrade_api.launcher_status import LauncherStatus, ProcessState
 from hotupgrade_api.pod_state import FINAL
@@ -42,7 +42,7 @@ class StatusApi:
         after, seconds = _wait_query(request)
         if seconds > 0:
             await self._wait(lambda: self.upgrade.sequence > after, seconds)
-        return await self.answer(request)
+        return await self.answer()
 
     async def watch(self, request: web.Request) -> web.Response:
         """Waits like `get`, but only until the request's body has arrived."""
@@ -63,20 +63,17 @@ class StatusApi:
             ended.cancel()
         if ended in done:
             return web.Response(status=HTTPStatus.NO_CONTENT)
-        return await self.answer(request)
+        return await self.answer()
 
     async def _wait(self, condition: Callable[[], bool], seconds: float) -> None:
         with self.upgrade.operator.request(), suppress(TimeoutError):
             async with asyncio.timeout(seconds), self.upgrade.changed:
                 await self.upgrade.changed.wait_for(condition)
 
-    async def answer(
-        self, request: web.Request, status: HTTPStatus = HTTPStatus.OK
-    ) -> web.Response:
+    async def answer(self, status: HTTPStatus = HTTPStatus.OK) -> web.Response:
         """The answer to every command for the upgrade, too."""
-        known = request.query.get(later_reasons.PARAMETER, "").split(",")
         with self.upgrade.operator.request():
-            return messages.answer(later_reasons.readable(await self._read(), known), status)
+            return messages.answer(await self._read(), status)
 
     async def _ask_launcher(self) -> tuple[LauncherStatus | None, str]:
         """Its status, and why that is missing or incomplete."""

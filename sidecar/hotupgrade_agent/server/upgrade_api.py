@@ -34,7 +34,7 @@ class UpgradeApi:
         command = self._with_artifact(self.target.checked(await read(request, UpgradeCommand)))
         journal = self.upgrade.journal
         if is_known(command, journal):
-            return await self.status.answer(request)
+            return await self.status.answer()
         try:
             launcher = await self.launcher.status()
         except LauncherUnreachable as error:
@@ -48,7 +48,7 @@ class UpgradeApi:
             "audit: upgrade %s to revision %s (%s)", command.id, command.revision, command.version
         )
         await self.upgrade.begin(command, serving_revision(launcher))
-        return await self.status.answer(request, HTTPStatus.ACCEPTED)
+        return await self.status.answer(HTTPStatus.ACCEPTED)
 
     def _with_artifact(self, command: UpgradeCommand) -> UpgradeCommand:
         """Adds the artifact if its revision is already staged. Raises Refused if the revision is
@@ -70,25 +70,25 @@ class UpgradeApi:
         if is_new(command, self.upgrade.journal):
             log.info("audit: weight %d for %s", command.weight, command.id)
             await self.upgrade.set_weight(command.weight, command.retire)
-        return await self.status.answer(request)
+        return await self.status.answer()
 
     async def permit(self, request: web.Request) -> web.Response:
         command = self.target.checked(await read(request, agent_messages.PermitRequest))
         if is_new(command, self.upgrade.journal):
             log.info("audit: permit %s to %s", command.id, command.permit)
             await self.upgrade.permit(command.permit, command.service_ports)
-        return await self.status.answer(request)
+        return await self.status.answer()
 
     async def promote(self, request: web.Request) -> web.Response:
         command = self.target.checked(await read(request, agent_messages.PromoteRequest))
         if is_new(command, self.upgrade.journal):
             log.info("audit: promote %s", command.id)
             await self.upgrade.promote(command.prove, command.proven_ports)
-        return await self.status.answer(request)
+        return await self.status.answer()
 
     async def roll_back(self, request: web.Request) -> web.Response:
         command = self.target.checked(await read(request, agent_messages.RollbackRequest))
         if is_new(command, self.upgrade.journal):
             log.info("audit: roll back %s: %s", command.id, command.message)
             await self.upgrade.roll_back(command.message)
-        return await self.status.answer(request)
+        return await self.status.answer()

@@ -1,7 +1,4 @@
-"""Pure: whether users have tested the new version, from the launcher's count of connections.
-
-An older launcher counts nothing, so it never gets the command `retire`.
-"""
+"""Pure: whether users have tested the new version, from the launcher's count of connections."""
 
 from collections.abc import Set
 
@@ -27,7 +24,7 @@ def is_unproven(launcher: LauncherStatus) -> bool:
 
 
 def _is_proven_elsewhere(journal: Journal, launcher: LauncherStatus) -> bool:
-    """Whether other pods have had such users on those ports. An older launcher names none."""
+    """Whether other pods have had such users on those ports."""
     ports = launcher.upgrade.unproven_ports if launcher.upgrade else []
     return bool(ports) and set(ports) <= set(journal.proven_ports)
 

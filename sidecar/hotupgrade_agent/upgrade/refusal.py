@@ -63,7 +63,7 @@ def is_new(request: Request, journal: Journal | None) -> bool:
         case _:
             assert_never(request)
     # Requests can arrive in another order than they were sent. `seen` is how many the sender knew.
-    if not has_it and request.seen not in (None, journal.progress.commands):
+    if not has_it and request.seen != journal.progress.commands:
         raise Refused(AgentErrorCode.CONFLICT, f"cannot {verb}: another command came since")
     return not has_it
 

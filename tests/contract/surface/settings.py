@@ -56,7 +56,5 @@ def _chart_values(path: str, value: Any) -> Iterator[str]:
     if isinstance(value, dict) and value:
         for name, inner in value.items():
             yield from _chart_values(f"{path}.{name}".lstrip("."), inner)
-    elif path == "keysDigest":  # it exists to differ between releases
-        yield f"chart value {path}"
     else:
         yield f"chart value {path} default {msgspec.json.encode(value).decode()}"

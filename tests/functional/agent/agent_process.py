@@ -18,7 +18,6 @@ import msgspec
 
 from hotupgrade_agent.certificate import make_pem
 from hotupgrade_api.artifact import Artifact
-from hotupgrade_api.later_reasons import STATUS_PATH
 from hotupgrade_api.revision import revision_of
 from tests.functional.launcher_process import LauncherProcess, free_port, launcher_binary, until
 from tests.functional.launcher_proxy import LauncherProxy
@@ -27,6 +26,13 @@ POD_UID = "11111111-2222-3333-4444-555555555555"
 HOT_UPGRADE_UID = "99999999-8888-7777-6666-555555555555"
 # The handoff of a version that fails only at its ready timeout. It must have the time to listen.
 NEVER_READY = {"readyTimeoutSeconds": 5}
+SEEN = ("seen", lambda status: status.get("progress", {}).get("commands", 0))
+# By the path of a command: the field that says what its sender knew, and where a status has that.
+BASED_ON = {
+    **dict.fromkeys(("/v1/weight", "/v1/permit", "/v1/promote"), SEEN),
+    "/v1/trust": ("replaces", lambda status: status["trust"]),
+    "/v1/owner": ("replaces", lambda status: status.get("hotUpgradeUid", "")),
+}
 
 
 def revision(file: Path) -> str:
@@ -130,6 +136,10 @@ class Pod:
         return context
 
     def request(self, method: str, path: str, body: Any = None) -> tuple[int, Any]:
+        """A command is based on the agent's present status, unless its body says otherwise."""
+        if isinstance(body, dict) and path in BASED_ON:
+            field, read = BASED_ON[path]
+            body = body if field in body else {**body, field: read(self.status())}
         data = None if body is None else json.dumps(body).encode()
         url = f"https://127.0.0.1:{self.port}{path}"
         request = urllib.request.Request(url, data=data, method=method)
@@ -147,7 +157,7 @@ class Pod:
             self._unanswered.remove(method)
 
     def status(self) -> dict[str, Any]:
-        status, answer = self.request("GET", STATUS_PATH)
+        status, answer = self.request("GET", "/v1/status")
         if status != 200:
             raise OSError(f"{status}: {answer}")
         return dict(answer)

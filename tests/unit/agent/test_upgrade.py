@@ -194,12 +194,13 @@ def test_what_the_agent_itself_lacks_does_not_reject_the_version(
     assert unexpected(PodState.STARTING, error).reason is reason
 
 
-def test_launcher_of_the_first_release_understands_every_rollback() -> None:
-    first = {"ProcessExited", "NotReady", "ProbeFailed", "OutOfMemory", "MemoryHeadroom"}
-    first |= {"Requested", "VerificationFailed", "StartFailed", "NotHotCapable"}
+def test_launcher_of_0_4_0_understands_every_rollback() -> None:
+    known = {"ProcessExited", "NotReady", "ProbeFailed", "OutOfMemory", "MemoryHeadroom"}
+    known |= {"Requested", "VerificationFailed", "StartFailed", "NotHotCapable"}
+    known |= {"ResourceShortage", "OtherLibraries"}
     for reason in FailureReason:
         journal = transition(at(PodState.PROBING), Failed(reason, "why"), 0)
-        assert launcher_commands.rollback(journal).reason.value in first
+        assert launcher_commands.rollback(journal).reason.value in known
 
 
 @pytest.mark.parametrize(

@@ -138,17 +138,10 @@ def test_way_is_hot_or_says_why_not():
 
 
 @pytest.mark.parametrize(
-    ("check", "strategy", "text"),
-    [
-        ("MemoryHeadroom", "HotIfPossible", "Replaces pods"),
-        ("Overlap", "HotIfPossible", "Replaces pods"),
-        ("MemoryHeadroom", "HotOnly", "Cannot go hot"),
-        ("NetworkPolicies", "HotIfPossible", "Cannot go hot"),
-    ],
+    ("stated", "text"), [("Rolling", "Replaces pods"), ("Blocked", "Cannot go hot")]
 )
-def test_way_is_known_before_an_upgrade(check, strategy, text):
-    blocked = {"type": "Preflight", "status": "False", "reason": check, "message": "of this"}
-    found = way(seen.stable({"conditions": [blocked]}, strategy={"type": strategy}))
+def test_way_is_known_before_an_upgrade(stated, text):
+    found = way(seen.stable({"delivery": {"way": stated, "message": "of this"}}))
     assert (found.text, found.detail) == (text, "because of this")
 
 

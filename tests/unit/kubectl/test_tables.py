@@ -3,6 +3,7 @@
 import io
 from datetime import timedelta
 
+import msgspec
 import pytest
 from rich.console import Console
 from rich.table import Table
@@ -10,6 +11,7 @@ from rich.table import Table
 from hotupgrade_kubectl.output import tables
 from hotupgrade_kubectl.output.age import age
 from hotupgrade_kubectl.output.console import console_for, show_table
+from hotupgrade_operator.objects.migration import migrate
 from tests.unit.kubectl.seen import NEW, NOW, OLD, hot_upgrade, rejected, stable
 
 
@@ -39,7 +41,9 @@ def test_history_has_the_newest_first_and_says_why_one_was_rejected() -> None:
         {"revision": OLD, "version": "1.8.1", "result": "Stable", "time": "2026-01-01T11:00:00Z"},
         {"revision": NEW, "result": "Rejected", "reason": "ProbeFailed", "message": why},
     ]
-    _, newest, oldest = rows(tables.history(rejected({"history": entries}), NOW))
+    found = rejected({"history": entries})  # of format 2
+    found = msgspec.structs.replace(found, status=migrate(found.status))
+    _, newest, oldest = rows(tables.history(found, NOW))
     assert newest == [NEW, "-", "Rejected", *"-----", "ProbeFailed:", *why.split()]
     assert oldest == [OLD, "1.8.1", "Stable", "(now)", "60m", *"-----"]
 

@@ -84,7 +84,7 @@ def undo_button(
         allowed = rights.request and not refusal(wanted, found, now)
         name = found.name_of(version.key, "")
         question = f"Roll back to {name} in every pod, without steps?"
-    if found.is_halted or found.delivery.way == DeliveryWay.STOP_FIRST:
+    if found.is_halted or found.status.delivery.way == DeliveryWay.STOP_FIRST:
         question += " The present version may have migrated the data."
     press = Press(Verb.UNDO, state_of(found, Verb.UNDO), version.key)
     return Button(f"Undo to {name}", Tone.PLAIN, question, press) if allowed else None

@@ -115,8 +115,8 @@ def _words(found: HotUpgrade) -> str:
 
 def way(found: HotUpgrade) -> Label:
     """Whether the present upgrade, or the next one, is hot or replaces pods, and why."""
-    why = f"because {without_secrets(found.delivery.message)}"
-    match found.delivery.way:
+    why = f"because {without_secrets(found.status.delivery.message)}"
+    match found.status.delivery.way:
         case DeliveryWay.SIDE_BY_SIDE if words.is_upgrading(found):
             return Label("Hot", Tone.GOOD, "the pods keep running")
         case DeliveryWay.SIDE_BY_SIDE:

@@ -10,7 +10,7 @@ from hotupgrade_kubectl.dashboard.view.headline import HALTED
 from hotupgrade_kubectl.dashboard.view.words import Label, Tone, View, ago, duration
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.objects.snapshot import Snapshot
-from hotupgrade_operator.for_plugin.statuses import records_of, upgrade_records
+from hotupgrade_operator.for_plugin.statuses import upgrade_records
 
 MOST_EVENTS = 12
 METHODS: dict[str, str] = {Method.HOT: "Hot", Method.ROLLED: "Replaced pods"}
@@ -43,7 +43,7 @@ class EventRow(View, frozen=True):
 
 
 def timeline(found: HotUpgrade, rights: Rights, now: datetime) -> list[Entry]:
-    records = records_of(found.status)
+    records = found.status.upgrades
     stable, entries = upgrade_records.running(records), []
     versions = stable_versions_of(found)
     for record in reversed(records):

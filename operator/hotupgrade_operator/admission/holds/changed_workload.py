@@ -18,6 +18,7 @@ import msgspec
 
 from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_api.restart import OF_TEMPLATE, RestartOn
+from hotupgrade_operator.objects import migration
 from hotupgrade_operator.objects.app_init_containers import with_image
 from hotupgrade_operator.objects.kube.label_selections import downward_labels
 from hotupgrade_operator.objects.kube.resource import Object
@@ -27,7 +28,6 @@ from hotupgrade_operator.objects.records.revision_labels import has_old_pods
 from hotupgrade_operator.objects.template_edit import edited_fields
 from hotupgrade_operator.objects.template_image import (
     HARMLESS_LABELS,
-    differ_only_in_image,
     digest_without_image,
     image_of,
     version_labels,
@@ -60,8 +60,10 @@ def hold(
 ) -> Object:
     """Returns the workload to store in place of `after`, which `user` has changed. `container` is
     the app's. `hot_upgrade` is empty if the rollout must not be held."""
-    if holds.is_held_by_field(before):
-        return _of_hold_by_field(before, after, hot_upgrade, container)
+    if migration.is_held_by_field(before):
+        is_stopped = holds.is_stopped_by_user(after)
+        after, goes_on = migration.edited_hold(before, after, container, is_stopped)
+        return _marked(after, hot_upgrade, Hold(HoldState.NEW) if goes_on and hot_upgrade else FREE)
     held = holds.read_hold(before)
     if held.record and holds.has_lost_label(after):
         return after
@@ -161,23 +163,6 @@ def _record_of(template: Object, container: str) -> HoldRecord:
     return HoldRecord(container, image, image, rest, version_labels(template))
 
 
-def _of_hold_by_field(before: Object, after: Object, hot_upgrade: str, container: str) -> Object:
-    """Continues an earlier release's hold, which keeps its field of the spec set until it ends."""
-    field = holds.HOLD_FIELDS[after["kind"]]
-    old, new = before["spec"]["template"], after["spec"]["template"]
-    is_held = field.is_held(after)
-    if not is_held and holds.is_stopped_by_user(after):
-        return _marked(after, "", FREE)
-    resumed = (
-        after["kind"] == "Deployment" and holds.is_labelled(after) and not is_held and old == new
-    )
-    unlabelled = is_held and not holds.is_labelled(after)
-    ends = resumed or unlabelled or not differ_only_in_image(old, new, container)
-    spec = _merged(after["spec"], field.spec(field.free if ends else field.held))
-    held = FREE if ends or not hot_upgrade else Hold(HoldState.NEW)
-    return _marked({**after, "spec": spec}, hot_upgrade, held)
-
-
 def _marked(workload: Object, hot_upgrade: str, held: Hold) -> Object:
     """Writes the hold, and removes an old one's annotations, which `rollout undo` may bring."""
     metadata = dict(workload["metadata"])
@@ -187,11 +172,3 @@ def _marked(workload: Object, hot_upgrade: str, held: Hold) -> Object:
         if changed != found:
             metadata[part] = changed
     return {**workload, "metadata": metadata}
-
-
-def _merged(value: Object, patch: Object) -> Object:
-    changed = {
-        key: _merged(value.get(key) or {}, part) if isinstance(part, dict) else part
-        for key, part in patch.items()
-    }
-    return {**value, **changed}

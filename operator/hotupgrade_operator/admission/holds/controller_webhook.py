@@ -103,7 +103,7 @@ class ControllerWebhook:
 
     async def _has_started(self, workload: Object, pod: str) -> bool:
         """Returns whether a later version than the good one may have changed the new pod's data.
-        Release 0.3.0 and earlier ones record that only in the status, and not in the hold."""
+        The status says so before the hold does."""
         hold = read_hold(workload)
         if hold.started.includes(pod):
             return True

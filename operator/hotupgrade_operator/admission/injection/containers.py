@@ -24,7 +24,7 @@ from hotupgrade_operator.objects.records import running_version
 from hotupgrade_operator.release.validation.artifact import is_object_name
 
 TOKEN_SECONDS = 3600
-BOOT = ("hotupgrade-agent", "boot")  # also in the agent's image of every earlier release
+BOOT = ("hotupgrade-agent", "boot")
 VOLUMES = (
     layout.STORE_VOLUME,
     layout.STORE_MEMORY_VOLUME,

@@ -43,7 +43,6 @@ ADDED = {
     "failureThreshold": 2,
     "timeoutSeconds": 60,
 }
-ONCE = f"--once={layout.SOCKET_DIR}/passed"  # only in pods of earlier releases
 UNREACHABLE = f"--unreachable={layout.SOCKET_DIR}/{layout.UNREACHABLE_FILE}"
 STARTUP_OPTION = "--startup="  # startup_gate.py
 AFTER_KIND = len(GATE) + 1  # the place of the first option in a gate's command
@@ -189,7 +188,7 @@ def _original(probe: Object) -> Object:
             return rest | decode(words[-1].removeprefix(REQUEST), dict[str, Object])
     except (ValueError, msgspec.DecodeError):  # somebody has edited it
         return probe
-    own = words[at + 1 + words[at + 1].startswith((ONCE, STARTUP_OPTION)) :]
+    own = words[words.index(END) :]
     return rest | {"exec": {"command": [*words[:at], *own]}}
 
 

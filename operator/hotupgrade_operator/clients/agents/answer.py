@@ -63,7 +63,7 @@ class TokenReviews:
 
 
 def read_status(raw: bytes) -> AgentStatus:
-    """Removes secrets from URLs: older agents quote whole ones. Raises msgspec.DecodeError."""
+    """Removes secrets from URLs, which would end in the status. Raises msgspec.DecodeError."""
     answer = decode(raw, AgentStatus)
     if answer.progress is not None:
         message = without_secrets(answer.progress.message)

@@ -20,7 +20,6 @@ from hotupgrade_api.agent_messages import (
 )
 from hotupgrade_api.http_url import without_secrets
 from hotupgrade_api.json_input import decode
-from hotupgrade_api.later_reasons import QUERY, STATUS_PATH
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_operator.clients.agents.answer import AgentIdentity, TokenReviews, read_status
 from hotupgrade_operator.clients.agents.connection import Answer
@@ -31,6 +30,9 @@ from hotupgrade_operator.runtime.memory import DEFAULT_LIMIT_BYTES
 SECONDS = 10.0
 WATCH_SECONDS = 5  # then the agent answers without news, which shows that it still runs
 MAX_MESSAGE_CHARACTERS = 4096
+# An agent of 0.4.0 reports these values only on request: it would say `starting` for `stopping`.
+QUERY = "reasons=ResourceShortage,OtherLibraries,returning,stopping,stopped,keeping"
+STATUS_PATH = f"/v1/status?{QUERY}"
 
 T = TypeVar("T")
 
@@ -106,7 +108,7 @@ class Agents:
 
     async def reach(self, address: str, request: ReachRequest) -> str | None:
         """Why the pod cannot reach the artifact's host; empty if it can. None if the agent does not
-        say: agents of the previous release do not know this request."""
+        say."""
         try:
             raw, _ = await self._call("POST", address, "/v1/reach", request)
             return without_secrets(decode(raw, ReachAnswer).error)

@@ -16,11 +16,12 @@ from hotupgrade_operator.clients.kinds.revision_writers import (
     RevisionLabelWriter,
     list_owned,
 )
+from hotupgrade_operator.objects import migration
 from hotupgrade_operator.objects.kube.resource import PODS, Object, workloads
 from hotupgrade_operator.objects.pod import Pod
 from hotupgrade_operator.objects.records import hold as holds
 from hotupgrade_operator.objects.records import running_env
-from hotupgrade_operator.objects.records.hold import FREE, HOLD_FIELDS, Hold, Upgraded, read_hold
+from hotupgrade_operator.objects.records.hold import FREE, Hold, Upgraded, read_hold
 from hotupgrade_operator.objects.records.watched_set import may_have_missed_pod
 from hotupgrade_operator.objects.template_edit import Revision
 from hotupgrade_operator.objects.template_image import image_of
@@ -209,8 +210,7 @@ class HeldRollout:
                     raise
 
     async def _release(self, workload: Object, token: str = "") -> None:
-        field = HOLD_FIELDS[self._kind]
-        spec = field.spec(field.free) if holds.is_held_by_field(workload) else {}
+        spec = migration.releasing_patch(workload)
         if token:
             spec["template"] = {"metadata": {"annotations": {ANNOTATION_ROLLED: token}}}
         await self._patch(workload, holds.metadata_patch("", FREE), spec)

@@ -66,7 +66,7 @@ def promote_request(action: actions.Promote, seen: Observation) -> agent_message
 
 
 def owner_update(action: actions.Adopt, seen: Observation) -> agent_messages.OwnerUpdate:
-    before = action.pod.agent.hot_upgrade_uid if action.pod.agent else None
+    before = action.pod.agent.hot_upgrade_uid if action.pod.agent else ""
     return agent_messages.OwnerUpdate(
         pod_uid=action.pod.uid, hot_upgrade_uid=seen.uid, replaces=before
     )
@@ -131,7 +131,7 @@ def _attempt(
     }
 
 
-def _command_count(action: actions.SetPermit | actions.SetWeight | actions.Promote) -> int | None:
+def _command_count(action: actions.SetPermit | actions.SetWeight | actions.Promote) -> int:
     """Returns how many commands of this upgrade the agent had when this one was decided."""
     progress = action.pod.agent.progress if action.pod.agent else None
-    return progress.commands if progress else None
+    return progress.commands if progress else 0

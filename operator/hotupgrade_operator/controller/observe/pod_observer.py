@@ -153,7 +153,6 @@ def _without_agent(pod: Pod, writes: _Writes) -> PodObservation:
         has_readiness_gate=record.stop_first or record.container in pod.spec.with_gated_readiness(),
         is_unready_despite_probes=pod.is_unready_despite_probes,
         termination=pod.spec.termination(record.container),
-        has_startup_probe=pod.spec.has_startup_probe(record.container),
         limits=pod.spec.limits(record.container),
         was_oom_killed=any(
             c.was_oom_killed and c.name in sharing for c in pod.status.container_statuses

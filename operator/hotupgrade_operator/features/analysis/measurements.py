@@ -155,12 +155,10 @@ def _sample(
     if standing is not Standing.PROCESS_HELD or not (pod.agent and launcher and launcher.upgrade):
         return sample
     alive = {each.number: each for each in live_processes(launcher)}
-    # Launchers of earlier releases do not report which process the new one replaces.
-    earlier = (number for number in alive if number < launcher.upgrade.generation)
     return replace(
         sample,
         clock=pod.agent.clock,
         weight=weight_of(pod),
         new=alive.get(launcher.upgrade.generation),
-        old=alive.get(launcher.upgrade.replaces or max(earlier, default=0)),
+        old=alive.get(launcher.upgrade.replaces),
     )

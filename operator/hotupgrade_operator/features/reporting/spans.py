@@ -90,7 +90,7 @@ def _of_pod(record: UpgradeRecord, name: str, progress: Progress) -> Iterator[Sp
     yield Span(pod, _id(record, "upgrade"), "pod", start, end, attributes, error)
     if fetched > start:
         yield Span(_id(record, "fetch", name), pod, "fetch", start, fetched, named)
-    if flipped >= fetched:  # an agent of an earlier release does not report it
+    if flipped >= fetched:  # it is 0 before the flip
         flip = max(fetched, flipped - _bounded(progress.flip_ms))
         yield Span(_id(record, "start", name), pod, "start and verify", fetched, flip, named)
         yield Span(_id(record, "flip", name), pod, "flip", flip, flipped, named)

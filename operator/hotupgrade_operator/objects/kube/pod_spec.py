@@ -131,9 +131,6 @@ class PodSpec(msgspec.Struct, frozen=True, rename="camel", gc=False):
         ports = [port for each in containers for port in each.ports if port.name]
         return {port.name: port.container_port for port in reversed(ports)}
 
-    def has_startup_probe(self, container: str) -> bool:
-        return any(c.name == container and c.startup_probe is not None for c in self.containers)
-
     def probes_are_gated(self, container: str) -> bool:
         """Returns whether the kubelet's probes keep passing while the app is stopped first."""
         apps = (each for each in self.containers if each.name == container)

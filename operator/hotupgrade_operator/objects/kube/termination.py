@@ -63,15 +63,13 @@ class Termination:
 
     def applied_to(self, handoff: Handoff) -> Handoff:
         """Extends the drain to the grace period. A drain of 30 s counts as not set, because stored
-        specs leave defaults out. The lame duck time is raised for an older agent, which knows no
-        stop delay: it then waits while there are connections."""
+        specs leave defaults out."""
         if handoff.pod_termination is PodTermination.IGNORE:
             return handoff
         delay, drain = self.stop_delay(handoff), handoff.drain_seconds
         if drain == DEFAULT_DRAIN:
             drain = max(drain, min(self.grace_seconds - delay, MOST_SECONDS))
-        lame_duck = max(handoff.lame_duck_seconds, delay)
-        return msgspec.structs.replace(handoff, drain_seconds=drain, lame_duck_seconds=lame_duck)
+        return msgspec.structs.replace(handoff, drain_seconds=drain)
 
     def added_seconds(self, handoff: Handoff) -> int:
         """Returns how much longer an old process may run than the HotUpgrade alone allows."""

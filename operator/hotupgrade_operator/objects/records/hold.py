@@ -24,8 +24,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import datetime
 from enum import Enum, StrEnum, auto
-from types import MappingProxyType
-from typing import Any
 
 import msgspec
 
@@ -36,6 +34,7 @@ from hotupgrade_operator.objects.app_init_containers import with_image, with_ini
 from hotupgrade_operator.objects.kube.pod_status import ENDED
 from hotupgrade_operator.objects.kube.resource import WORKLOAD_KINDS, Object, annotations_of
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
+from hotupgrade_operator.objects.migration import is_held_by_field
 from hotupgrade_operator.objects.template_image import (
     differ_only_in_image,
     digest_without_image,
@@ -323,54 +322,9 @@ def has_lost_label(workload: Object) -> bool:
     return not is_labelled(workload) and ANNOTATION_HOLD in annotations_of(workload)
 
 
-def is_held_by_field(workload: Object) -> bool:
-    """Recognizes the hold of commit 5c3b093, which set the label and one of HOLD_FIELDS."""
-    without_record = is_labelled(workload) and ANNOTATION_HOLD not in annotations_of(workload)
-    return without_record and HOLD_FIELDS[workload["kind"]].is_held(workload)
-
-
 def is_stopped_by_user(workload: Object) -> bool:
     """Returns whether the user's own settings keep the controller from replacing every pod."""
-    strategy = (workload["spec"].get("updateStrategy") or {}).get("type")
-    return strategy == "OnDelete" or not HOLD_FIELDS[workload["kind"]].is_free(workload)
-
-
-@dataclass(frozen=True)
-class HoldField:
-    """A field below `spec` that keeps the controller from replacing pods while its value is `held`.
-    With the value `free`, or without the field, the controller replaces them."""
-
-    path: tuple[str, ...]
-    held: object
-    free: object
-
-    def is_held(self, workload: Object) -> bool:
-        return self._value(workload) == self.held
-
-    def is_free(self, workload: Object) -> bool:
-        return self._value(workload) in (self.free, None)
-
-    def spec(self, value: object) -> Object:
-        """Returns a merge patch for `spec` that sets the field."""
-        patch: Any = value
-        for name in reversed(self.path):
-            patch = {name: patch}
-        return dict(patch)
-
-    def _value(self, workload: Object) -> object:
-        found: Any = workload["spec"]
-        for name in self.path:
-            found = (found or {}).get(name)
-        return found
-
-
-HOLD_FIELDS: Mapping[str, HoldField] = MappingProxyType(
-    {
-        "Deployment": HoldField(("paused",), held=True, free=False),
-        # Pods with a lower ordinal than the partition are not replaced.
-        "StatefulSet": HoldField(
-            ("updateStrategy", "rollingUpdate", "partition"), held=(1 << 31) - 1, free=0
-        ),
-        "DaemonSet": HoldField(("updateStrategy", "type"), held="OnDelete", free="RollingUpdate"),
-    }
-)
+    spec = workload["spec"]
+    strategy = spec.get("updateStrategy") or {}
+    partition = (strategy.get("rollingUpdate") or {}).get("partition")
+    return bool(spec.get("paused") or partition) or strategy.get("type") == "OnDelete"

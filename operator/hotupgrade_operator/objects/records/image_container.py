@@ -21,7 +21,7 @@ REPEATABLE = re.compile(rf"{PREFIX}(check|fits|settings|[0-9a-f]{{16}})-")
 COMPARER, LISTER = f"{PREFIX}compare-", f"{PREFIX}list-"  # begin the names of a comparison's pair
 COMPARING = (COMPARER, LISTER)  # these bring no program into the pod
 TRIES = ("", "-b", "-c")  # end their names, which may have 63 characters
-WRONG_USAGE = 2  # the exit code of a launcher that does not know `take`
+
 KILLED, TERMINATED = 137, 143  # the exit codes for SIGKILL and SIGTERM
 SEARCHED = frozenset({"PATH", "LD_LIBRARY_PATH"})
 # While it waits for one of these reasons, nothing is wrong.
@@ -79,15 +79,14 @@ class EphemeralStatus(msgspec.Struct, frozen=True):
 class ImageContainer:
     """`image` has the digest, and is empty until the node has resolved it. `problem` says why the
     container cannot start or has failed; with `cannot_start`, the cause is not the pull. `message`
-    is its result, and `finished_at` (RFC 3339) is empty while it runs. `outdated` means that the
-    pod's launcher is too old to copy. `abandoned` means that the kubelet restarted or timed out
-    between creating and starting the container, or that the node ended a repeatable one."""
+    is its result, and `finished_at` (RFC 3339) is empty while it runs. `abandoned` means that the
+    kubelet restarted or timed out between creating and starting the container, or that the node
+    ended a repeatable one."""
 
     name: str
     image: str = ""
     problem: str = ""
     finished_at: str = ""
-    outdated: bool = False
     message: str = ""
     cannot_start: bool = False
     abandoned: bool = False
@@ -147,16 +146,12 @@ def _read(status: EphemeralStatus) -> ImageContainer:
         return ImageContainer(status.name, problem=pull_problem(waiting.reason, waiting.message))
     if ended is None:
         return ImageContainer(status.name, abandoned=waiting == Waiting() and bool(status.image_id))
-    problem, outdated = "", ended.exit_code == WRONG_USAGE and not ended.message
-    if outdated:
-        problem = (
-            "a pod cannot copy or compare images, because its launcher is of an earlier release"
-        )
-    elif ended.exit_code:
+    problem = ""
+    if ended.exit_code:
         problem = ended.message.strip() or f"the copy ended with exit code {ended.exit_code}"
     name, image, at = status.name, status.image_id, ended.finished_at or ""
     is_lost = status.is_interrupted or (status.was_ended_by_node and bool(REPEATABLE.match(name)))
-    return ImageContainer(name, image, problem, at, outdated, ended.message, bool(problem), is_lost)
+    return ImageContainer(name, image, problem, at, ended.message, bool(problem), is_lost)
 
 
 def pull_problem(reason: str, message: str) -> str:

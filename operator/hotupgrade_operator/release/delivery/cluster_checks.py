@@ -55,7 +55,7 @@ def changed_by_others(facts: Facts) -> Iterator[Finding]:
 
 
 def on_delete(facts: Facts) -> Iterator[Finding]:
-    """A hold of commit 5c3b093 also sets this strategy."""
+    """A hold may have set this strategy itself: objects/migration.py."""
     is_on_delete = facts.workload.spec.update_strategy.type == "OnDelete"
     if facts.changes_image and is_on_delete and not facts.workload.held:
         why = "is OnDelete, so a pod gets a new image only when somebody deletes it"

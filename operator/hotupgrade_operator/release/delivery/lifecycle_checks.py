@@ -6,7 +6,6 @@ runs; then the agent reports a failed hand-over.
 
 from collections.abc import Collection, Iterator
 
-from hotupgrade_api.health import LATER_KINDS
 from hotupgrade_api.injection_record import SharedState
 from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.objects.default_probes import unusable
@@ -16,7 +15,6 @@ from hotupgrade_operator.objects.probe_command import ended_by
 from hotupgrade_operator.release.delivery.facts import Facts
 from hotupgrade_operator.release.model.delivery import Finding
 from hotupgrade_operator.release.model.image_source import scope_image_command
-from hotupgrade_operator.release.model.observation import PodObservation
 from hotupgrade_operator.release.model.wanted import AssessedPod
 
 CANNOT_ASK = "cannot ask the new process"
@@ -113,8 +111,6 @@ def unhonoured_in_pod(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
     if not by_kubelet and (found := pod.termination.obstacle(spec.handoff, is_alone)):
         return f"{pod.name}: {Finding(*found, SET_IGNORE).text}"
     notes = unusable(pod.probe_note, pod.liveness_note, pod.startup_note)
-    if field := _unknown_to_agent(spec, pod, notes):
-        return f"{pod.name}: its agent is of an earlier release, and cannot send {field}"
     gone = ended_by(stop=is_alone, new_container=by_kubelet)
     notes |= {
         name: f"it would see the {state} of the old one"
@@ -133,17 +129,3 @@ def _probes_of(app: Container) -> tuple[tuple[str, Probe], ...]:
         ("livenessProbe", app.liveness_probe),
         ("startupProbe", app.startup_probe),
     )
-
-
-def _unknown_to_agent(spec: HotUpgradeSpec, pod: PodObservation, notes: dict[str, str]) -> str:
-    """Names the field of a probe that the pod's agent would leave out."""
-    agent = pod.agent
-    if agent is None or agent.launcher is None or agent.all_probes:
-        return ""
-    if spec.health.kind in LATER_KINDS:
-        return f"spec.health.{spec.health.kind}"
-    # The releases whose launchers are not configurable ignored the startup probe without a note.
-    if pod.has_startup_probe and not agent.launcher.configurable:
-        return "startupProbe"
-    replaced = "readinessProbe" if spec.health.http_get else ""
-    return next((name for name in notes if name != replaced), "")

@@ -104,8 +104,8 @@ def abandoned_container(_: HotUpgradeSpec, pod: PodObservation) -> str:
 def no_init_run(pod: PodObservation, names: Collection[str]) -> str:
     """Says why the pod cannot run the init containers with these names again."""
     for name in names:
-        if name not in pod.record.init_containers or (pod.agent and not pod.agent.stops_first):
-            why = "its agent is of an earlier release, or a webhook has changed an image"
+        if name not in pod.record.init_containers:
+            why = "it had another image than the app when the pod was injected"
             return f"it cannot run init container {name} again: {why}"
     return ""
 
@@ -140,8 +140,6 @@ def no_restart(
             return f"container {container} uses {name}, and would not start again"
     if not kinds <= {*pod.watches}:
         return "it was created before spec.restartOn, and would miss the next change"
-    if not pod.is_configurable:
-        return "its agent or launcher is of an earlier release"
     if pod.image_container_forbidden:
         advice = "; install the chart with images.enabled: true"
         error = pod.image_container_error

@@ -65,8 +65,6 @@ def unable_pod(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
     if pod.may_overlap:
         is_short = pod.has_keeper and needs_twin
         return f"{pod.name}: its twin was made only to keep the sockets" if is_short else ""
-    if not (pod.agent and pod.agent.stops_first and pod.launcher and pod.launcher.stops_first):
-        return f"{pod.name}: {MUST_STOP}, and its agent or launcher is of an earlier release"
     if pod.record.stop_first or (pod.probes_are_gated and not needs_twin):
         return ""
     remedy = "with spec.handoff.overlap Never, a new pod can, unless a probe names a host"

@@ -36,7 +36,7 @@ def is_watchable(status: AgentStatus) -> bool:
     """Returns whether a watch reports its next change: only those of an upgrade are reported."""
     progress = status.recovery or status.progress
     upgrading = progress is not None and progress.state not in FINAL
-    return status.watchable and upgrading and _launcher_runs(status)
+    return upgrading and _launcher_runs(status)
 
 
 def acts_on_fetches(wanted: Wanted) -> bool:

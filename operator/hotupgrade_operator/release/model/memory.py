@@ -3,7 +3,7 @@
 A status has two parts. The operator remembers the fields of RememberedStatus for itself. The others
 are a report for people, which is cut and reworded. A decision that read the report would change
 with its wording. So decisions get only a Memory, and the few facts that are stored nowhere but in
-the report are taken from it here. So is what earlier releases stored in another form.
+the report are taken from it here.
 """
 
 from itertools import takewhile
@@ -11,7 +11,6 @@ from typing import Any, Self
 
 from msgspec.structs import replace
 
-from hotupgrade_api.image_status import ResolvedImage
 from hotupgrade_api.resource_status import HotUpgradeStatus, PreflightLevel, RememberedStatus
 from hotupgrade_api.upgrade_record import Method, Result, UpgradeRecord
 from hotupgrade_operator.release.model.causes import Why
@@ -41,8 +40,6 @@ class Memory(RememberedStatus, frozen=True, kw_only=True):
     # From the conditions and the preflight checks.
     image_unavailable_since: str
     forbids_overlap: bool
-    # Operators up to 0.2.0 did not store a started version in the workload's other objects.
-    lacks_stored_version: bool
 
     @classmethod
     def of(cls, status: HotUpgradeStatus) -> Self:
@@ -74,36 +71,11 @@ class Memory(RememberedStatus, frozen=True, kw_only=True):
                 or (each.check in OF_OVERLAP and each.level == PreflightLevel.BLOCK)
                 for each in status.preflight
             ),
-            lacks_stored_version=not status.delivery.way,  # they wrote no delivery either
         )
 
     def written_to(self, status: HotUpgradeStatus) -> HotUpgradeStatus:
         """Returns the status with the remembered fields of this memory. Its report stays."""
         return replace(status, **_remembered(self))
-
-
-def is_uncompared(image: ResolvedImage) -> bool:
-    """Returns whether commit 5c3b093 resolved this followed image. Its launchers can neither
-    compare nor copy as the app's user, so the upgrade goes on as it began."""
-    return bool(image.path) and not (image.compared or image.refused)
-
-
-def records_of(status: HotUpgradeStatus) -> list[UpgradeRecord]:
-    """Returns status.upgrades, the oldest first. Earlier releases wrote only status.history."""
-    return status.upgrades or [
-        UpgradeRecord(
-            number=number,
-            revision=entry.revision,
-            version=entry.version,
-            image=entry.image,
-            ended_at=entry.time,
-            result=entry.result
-            or ("" if entry.revision == status.update_revision else Result.SUPERSEDED.value),
-            reason=entry.reason,
-            message=entry.message,
-        )
-        for number, entry in enumerate(status.history, 1)
-    ]
 
 
 def _with_started_image(status: HotUpgradeStatus) -> list[UpgradeRecord]:

@@ -92,7 +92,6 @@ class PodObservation(msgspec.Struct, frozen=True):
     has_readiness_gate: bool = False  # its agent can make it unready
     is_unready_despite_probes: bool = False  # so that does not show that it has withdrawn
     termination: Termination = Termination()
-    has_startup_probe: bool = False
     limits: Limits = Limits()
     was_oom_killed: bool = False  # the last end of a container that shares the app's memory limit
     crash_looping: bool = False  # CrashLoopBackOff of the app
@@ -224,11 +223,6 @@ class PodObservation(msgspec.Struct, frozen=True):
     def responds(self) -> bool:
         """Returns whether both the agent and the launcher respond."""
         return self.agent is not None and self.agent.launcher is not None
-
-    @property
-    def is_configurable(self) -> bool:
-        """Returns whether its agent and launcher can restart the app with new configuration."""
-        return self.launcher is not None and self.launcher.configurable
 
     @property
     def has_keeper(self) -> bool:

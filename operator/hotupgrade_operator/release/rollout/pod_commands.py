@@ -24,8 +24,8 @@ from hotupgrade_operator.release.rollout.steps import window_is_over
 from hotupgrade_operator.release.ways import stop_first
 
 BUSY = (Standing.RUNNING, Standing.OTHER)
-# An earlier operator went hot in spite of most obstacles with these causes.
-ONCE_IGNORED = (Cause.REQUIRES_RESTART, Cause.NOT_CAPABLE)
+# An obstacle with such a cause may show only after a pod has got the image hot.
+FOUND_LATE = (Cause.REQUIRES_RESTART, Cause.NOT_CAPABLE)
 # These pods run the revision, or are on their way to it.
 STARTED = (Standing.RUNNING, Standing.PROCESS_HELD, Standing.BOOTED, Standing.DONE)
 
@@ -96,7 +96,7 @@ def roll_back(
     obstacles = pod_obstacles(wanted, standings)
     alone = not wanted.delivery.may_overlap
     if wanted.release.holds_rollout and not alone:  # no rolling update removes the rejected image
-        obstacles = {name: o for name, o in obstacles.items() if o.cause not in ONCE_IGNORED}
+        obstacles = {name: o for name, o in obstacles.items() if o.cause not in FOUND_LATE}
     actions: list[PodAction] = []
     for pod, standing in standings:
         target = stable_target(memory, pod)

@@ -94,7 +94,7 @@ def stable_revisions(memory: RememberedStatus) -> list[StableVersion]:
 
 
 def stable_images(memory: RememberedStatus) -> list[StableVersion]:
-    """Returns the followed images, the newest first. Earlier releases wrote only the history."""
+    """Returns the followed images, the newest first. The history may reach further back."""
     hot = {e.image: e.revision for e in memory.history if e.result == STABLE and e.image}
     refs = dict.fromkeys(reversed([*hot, *(each.ref for each in memory.stable_images)]))
     return [StableVersion(ref, (tag_of(ref) or ref, ref, hot.get(ref, ref))) for ref in refs]

@@ -61,7 +61,7 @@ def configuration(
 ) -> Configuration | None:
     """Returns the configuration for an upgrade's command, or None before the first restart."""
     restart, revision = memory.restart, target.revision
-    if not restart.number or not pod.is_configurable:
+    if not restart.number:
         return None
     app, hold = wanted.app, wanted.seen.workload.hold.record
     values = app.environment.values

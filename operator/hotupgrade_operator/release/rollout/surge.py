@@ -72,7 +72,6 @@ def _surge(wanted: Wanted) -> int:
 def _free_places(surge: int, busy: list[AssessedPod]) -> int:
     progress = [pod.progress for pod in busy if pod.progress]
     running = sum(not each.retired or each.state is PodState.RETURNING for each in progress)
-    # Pods of earlier releases report neither connections nor the end of a drain.
     with_pool = [pod.progress for pod in busy if pod.progress and keeps_connections(pod.launcher)]
     draining = sum(each.retired and not each.drained for each in with_pool)
     return max(0, surge - running - max(0, draining - surge))

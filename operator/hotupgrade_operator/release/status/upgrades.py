@@ -11,7 +11,6 @@ from hotupgrade_api.upgrade_record import MeasuredValue, Method, Result, Upgrade
 from hotupgrade_operator.release.model.causes import NO_CAUSE, CauseId, Why
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.delivery import Cause
-from hotupgrade_operator.release.model.memory import records_of
 from hotupgrade_operator.release.model.resolution import PullingForRollout
 from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.rollout.decision import Goal
@@ -32,7 +31,7 @@ def with_upgrades(
     wanted: Wanted, plan: Plan, after: HotUpgradeStatus, complete: bool, time: str
 ) -> HotUpgradeStatus:
     """`complete` says whether every pod runs the plan's target. `time` is RFC 3339."""
-    records = _with_image(wanted, after) or _first_records(wanted, after)
+    records = _with_first_version(wanted, after, _with_image(wanted, after))
     if not records:
         return after
     change = _Change(wanted, plan, after, complete, time)
@@ -197,20 +196,12 @@ class _Change:
         return [*records[:-1], replace(ended, result=Result.SUPERSEDED.value, method=last.method)]
 
 
-def _first_records(wanted: Wanted, after: HotUpgradeStatus) -> Records:
-    """Returns what an earlier release recorded, and the stable version, once that is known."""
+def _with_first_version(wanted: Wanted, after: HotUpgradeStatus, records: Records) -> Records:
+    """The records begin with the stable version, so there are none until that is known."""
+    if records and (running(records) or records[0].number == 1):
+        return records
     stable = facts.stable_version(wanted, after)
-    if stable is None:
-        return []
-    earlier = [
-        _with_reason(replace(each, number=0), each.reason, each.message)
-        for each in records_of(wanted.seen.status)
-        if each.result
-    ]
-    known = running(earlier)
-    if known is None:
-        return _numbered([stable, *earlier])
-    return _numbered(earlier if _is_same(known, stable) else [*earlier, stable])
+    return _numbered([stable, *records]) if stable else []
 
 
 def _with_image(wanted: Wanted, after: HotUpgradeStatus) -> Records:

@@ -209,10 +209,6 @@ def _of_named(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Res
         if name := name_with_digest(ref, done.image):
             return Resolved(ResolvedImage(ref=ref, image=name, path=path))
         return unavailable(ref, "its node reports no digest: name one in ref")
-    elif why := next((each.problem for each in found if each.outdated), ""):
-        if image_digest(ref):
-            return rolling.resolve(seen, spec, source, Why(CauseId.OUTDATED_POD, why))
-        why += ": replace the pods, for example with `kubectl rollout restart`"
     else:
         # A passing error of the API server must not stall the release: the request is repeated.
         why = next((each.problem for each in found if each.problem), "")

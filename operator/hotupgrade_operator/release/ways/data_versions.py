@@ -123,7 +123,7 @@ class DataVersions:
             return ()
         names = _pods_that_stop(so_far.actions)
         is_news = any(isinstance(each, ReportHold) for each in so_far.actions)
-        is_late = stored.started.revision and (is_news or stored.lacks_stored_version)
+        is_late = stored.started.revision and (is_news or not hold.started.revision)
         if is_late:
             names |= {*stored.started.pods}
         if not (names or is_late or is_changed or (goes_back and is_news)):

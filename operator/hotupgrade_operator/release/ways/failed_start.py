@@ -243,7 +243,7 @@ def _is_fresh(wanted: Wanted, pod: AssessedPod) -> bool:
 
 
 def _keeps_failing(wanted: Wanted, pod: AssessedPod) -> bool:
-    """A second try that is only slow does not count. Agents up to 0.2.0 count no failures."""
+    """A second try that is only slow does not count."""
     again = pod.recovery
     if again is None or again.state in SERVES:
         return False

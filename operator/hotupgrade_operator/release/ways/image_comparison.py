@@ -31,7 +31,6 @@ from hotupgrade_operator.release.model.image_source import (
     scope_image_command,
     with_digest,
 )
-from hotupgrade_operator.release.model.memory import is_uncompared
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
 from hotupgrade_operator.release.model.resolution import (
     Comparison,
@@ -112,7 +111,7 @@ def _compare_others(
     seen: Observation, spec: HotUpgradeSpec, known: ResolvedImage, asked: AppContainer
 ) -> Resolved:
     """Compares pods that came after the path was chosen, or found another. They wait for that."""
-    if known.refused or is_uncompared(known):
+    if known.refused:
         return Resolved(known)
     revision = revision_of(with_digest(spec.artifact, known))
     pods = [
@@ -193,7 +192,7 @@ def _result(seen: Observation, comparison: Comparison, pod: PodObservation) -> _
             CauseId.CANNOT_COMPARE, f"{pod.name} has too many containers to report a result"
         )
     if brought.by_name and not all(map(_can_start_by_name, seen.pods)):
-        why = f"a script starts {brought.path}, and a pod stops first or has an earlier launcher"
+        why = f"a script starts {brought.path}, and a pod stops first or has no listener"
         return refused(CauseId.IMAGE_DIFFERS, f"{why}; {_about_scope_image(seen)}")
     return replace(result, brought=brought)
 
@@ -207,7 +206,7 @@ def _can_start_by_name(pod: PodObservation) -> bool:
     """Only the running process shows whether the script has found the new file. After a stop,
     that would be too late."""
     launcher = pod.launcher
-    is_able = launcher is None or (launcher.searches_path and not launcher.no_listener)
+    is_able = launcher is None or not launcher.no_listener
     return is_able and not pod.record.stop_first
 
 

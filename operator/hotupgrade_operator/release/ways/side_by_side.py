@@ -25,7 +25,6 @@ from hotupgrade_operator.release.model.actions import (
 )
 from hotupgrade_operator.release.model.causes import CauseId, Why
 from hotupgrade_operator.release.model.image_source import copied_source, name_to_pull
-from hotupgrade_operator.release.model.memory import is_uncompared
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.resolution import Invalid, Resolution, Resolved, Unresolved
 from hotupgrade_operator.release.model.revisions import Target, entry
@@ -67,7 +66,7 @@ def prepare(wanted: Wanted, target: Target, commands: list[Action]) -> list[Acti
             and not needs_no_copy(action.pod, target.revision, target.image)
         ):
             pod = action.pod
-            if not (pod.first_image_key in wanted.image.compared or is_uncompared(wanted.image)):
+            if pod.first_image_key not in wanted.image.compared:
                 continue
             if not (pod.copiers(source) or pod.image_container_error):
                 actions.append(_copier(wanted, pod, source, target.image))
@@ -150,7 +149,7 @@ def _copier(
     tag = followed or (wanted.image.ref if is_wanted else source.ref)
     ref = tag if wanted.seen.digests_are_of_one_platform else name_to_pull(source.ref, tag)
     # The comparison of a followed image includes the program that runs a folder.
-    compared = bool(followed) and not (is_wanted and is_uncompared(wanted.image))
+    compared = bool(followed)
     program = "" if compared else runner(wanted.spec, wanted.seen.workload)
     container = f"{PREFIX}{name}-{len(pod.copiers(source)) + 1}"
     return AddImageContainer(pod, container, ref, source.path, name, program, compared)

@@ -19,7 +19,7 @@ CHUNKED = b"Transfer-Encoding: chunked\r\n"
 GET = b"GET /PATH HTTP/1.1\r\n" + HOST
 LAST = GET + CLOSE
 PUT = b"PUT /v1/owner HTTP/1.1\r\n" + HOST
-OWNER = json.dumps({"podUid": POD_UID, "hotUpgradeUid": HOT_UPGRADE_UID}).encode()
+OWNER = json.dumps({"podUid": POD_UID, "hotUpgradeUid": HOT_UPGRADE_UID, "replaces": ""}).encode()
 
 
 @dataclass(frozen=True)

@@ -76,7 +76,8 @@ def test_weight_and_promotion_that_come_late_are_refused(pod: Pod) -> None:
     assert weigh(10, 0) == 409
     assert pod.request("POST", "/v1/promote", {**target, "seen": 0})[0] == 409
     assert pod.status()["progress"]["commands"] == 1
-    assert weigh(10, None) == 200, "of an older operator"
+    assert weigh(10, None) == 400
+    assert weigh(10, 1) == 200
     assert pod.request("POST", "/v1/promote", {**target, "seen": 2})[0] == 200
     assert pod.finished("u-v2")["state"] == "committed"
 
@@ -88,7 +89,7 @@ def test_trust_and_owner_that_come_late_are_refused(pod: Pod) -> None:
     for changes, replaced, expected in (
         ({"caBundle": bundle * 2}, {"replaces": trust}, 200),
         ({"caBundle": bundle}, {"replaces": "another"}, 409),
-        ({"caBundle": bundle}, {}, 200),
+        ({"caBundle": bundle}, {"replaces": trust_digest(bundle * 2)}, 200),
     ):
         update = {"podUid": POD_UID, **changes, **replaced}
         assert pod.request("PUT", "/v1/trust", update)[0] == expected
@@ -96,7 +97,7 @@ def test_trust_and_owner_that_come_late_are_refused(pod: Pod) -> None:
     for uid, replaced, expected in (
         ("second", {"replaces": owner}, 200),
         ("first", {"replaces": owner}, 409),
-        ("third", {}, 200),
+        ("third", {"replaces": "second"}, 200),
     ):
         update = {"podUid": POD_UID, "hotUpgradeUid": uid, **replaced}
         assert pod.request("PUT", "/v1/owner", update)[0] == expected

@@ -8,6 +8,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from hotupgrade_agent.migration import migrate
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.stored_settings import NOT_STORED
 from hotupgrade_api.launcher_commands import PodSettings, Program
@@ -113,7 +114,7 @@ def test_values_of_an_earlier_release_are_hidden_and_end_with_their_revision(tmp
     for name, content in earlier.items():
         (store.root / name).write_bytes(msgspec.json.encode(content))
         os.utime(store.root / name, (1, 1))
-    store.hide_earlier_values()
+    migrate(store)
     assert places(tmp_path, "secret-1") == {("store", 0o600)}
     assert [store.revision("r"), store.settings.read("a")] == list(earlier.values())
     assert store.settings.read_at("a") == 1

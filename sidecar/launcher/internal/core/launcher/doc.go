@@ -26,6 +26,7 @@
 //	twin.go           what package pairing may do in the state machine
 //	state.go          the state that survives a reexec
 //	reexec.go         the command "reexec"
+//	migration.go      what a state of an earlier format lacks
 //
 // # Invariants
 //

@@ -180,12 +180,7 @@ func (l *Launcher) resumeLocked(s state) error {
 			continue
 		}
 		l.watchLocked(u)
-		switch u.State { // an earlier release may have saved its state before it began the drain
-		case protocol.UpgradePromoted:
-			l.mode.EndOldLocked(u.Upgrade)
-		case protocol.UpgradeRolledBack:
-			l.mode.EndNewLocked(u.Upgrade)
-		}
+		l.migrateLocked(u)
 	}
 	if g := l.generations.Serving; g != nil && !g.Alive() {
 		l.RestartLocked(g, max(0, time.Until(l.generations.RestartAt)))

@@ -159,10 +159,9 @@ async def test_watch_begins_with_the_answer_to_a_command() -> None:
     await found.watcher.close()
 
 
-@pytest.mark.parametrize("lacks", ["watchable", "connected"])
-async def test_older_agent_and_one_without_a_kept_connection_are_called(lacks: str) -> None:
+async def test_agent_without_a_kept_connection_is_called() -> None:
     agents = Agents(dict.fromkeys(UIDS, upgrading(FETCHING)))
-    setattr(agents, lacks, False)
+    agents.connected = False
     found = poller(agents, PODS)
     for _ in range(2):
         await found.statuses(PODS)

@@ -107,7 +107,7 @@ def test_simulated_good_version_is_hardly_ever_rolled_back(weight) -> None:
     assert sum(BAD in resources.outcomes(rng, weight, 1, 1) for _ in range(200)) <= 1
 
 
-def test_old_process_is_found_also_if_a_released_launcher_does_not_name_it() -> None:
+def test_old_process_is_the_one_that_the_launcher_names() -> None:
     provider = AnalysisProvider(process=ProcessComparison())
     w = watched(pods=1, metric=Metric(name="use", provider=provider, interval_seconds=1))
     w.run(5)
@@ -115,7 +115,7 @@ def test_old_process_is_found_also_if_a_released_launcher_does_not_name_it() -> 
     launcher = msgspec.structs.replace(
         held.agent.launcher,
         generations=[both.old, both.new],
-        upgrade=UpgradeStatus(id="1", state=UpgradeState.FLIPPED, generation=2),
+        upgrade=UpgradeStatus(id="1", state=UpgradeState.FLIPPED, generation=2, replaces=1),
     )
     agent = msgspec.structs.replace(held.agent, launcher=launcher)
     w.world.put(msgspec.structs.replace(held, agent=agent))

@@ -439,19 +439,16 @@ def test_min_ready_seconds_lengthen_the_first_wave_and_the_window():
 
 
 @pytest.mark.parametrize(
-    ("is_current", "health", "of_pod", "obstacle"),
+    ("health", "of_pod", "obstacle"),
     [
-        (False, Health(), {"probe_note": "a readiness probe of kind grpc"}, "readinessProbe"),
-        (False, Health(), {"probe_note": "the container has no readiness probe: ports"}, ""),
-        (False, Health(grpc=Grpc(port=1)), {}, "spec.health.grpc"),
-        (True, Health(), {"liveness_note": "it calls a sidecar"}, "livenessProbe"),
-        (True, Health(grpc=Grpc(port=1)), {"liveness_note": "it calls a sidecar"}, ""),
+        (Health(), {"probe_note": "the container has no readiness probe: ports"}, ""),
+        (Health(), {"liveness_note": "it calls a sidecar"}, "livenessProbe"),
+        (Health(grpc=Grpc(port=1)), {"liveness_note": "it calls a sidecar"}, ""),
     ],
 )
-def test_pod_whose_agent_cannot_send_a_probe_is_replaced(is_current, health, of_pod, obstacle):
+def test_pod_whose_agent_cannot_send_a_probe_is_replaced(health, of_pod, obstacle):
     w = world(GOOD, pods=1, health=health)
     w.put(msgspec.structs.replace(w.find("web-0"), **of_pod))
-    w.change(w.find("web-0"), all_probes=is_current)
     w.reconcile()
     assert (bool(w.started), w.condition("Fallback")[0]) == (not obstacle, str(bool(obstacle)))
     assert obstacle in w.message("Fallback")

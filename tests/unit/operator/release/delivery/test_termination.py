@@ -71,4 +71,3 @@ def test_agent_gets_the_times_of_its_pod(handoff, grace, delay, drain):
     (start,) = (each for each in w.decide().actions if isinstance(each, StartUpgrade))
     command = upgrade_command(start, w.wanted)
     assert (command.stop_delay_seconds, command.handoff.drain_seconds) == (delay, drain)
-    assert command.handoff.lame_duck_seconds == delay  # for an older agent

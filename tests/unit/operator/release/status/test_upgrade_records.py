@@ -5,10 +5,12 @@ from dataclasses import replace
 import msgspec
 import pytest
 
+from hotupgrade_api.resource_status import DeliveryStatus
 from hotupgrade_api.strategy import Strategy, StrategyType
 from hotupgrade_api.upgrade_record import Author, MeasuredValue
 from hotupgrade_operator.features.analysis.evaluation import Outcome
 from hotupgrade_operator.objects.kube.managed_fields import Authors
+from hotupgrade_operator.objects.migration import migrate
 from hotupgrade_operator.release.status.upgrade_records import duration_text
 from tests.worlds.analysed_upgrade import MEASURE, watched
 from tests.worlds.followed_image import FOLLOWS, upgraded
@@ -251,7 +253,7 @@ def test_the_limit_keeps_the_stable_version(limit, left):
 def test_the_history_of_an_earlier_release_is_taken_over_and_starts_nothing(made):
     w = made()
     results = [each[:2] for each in summary(w)[1:]]
-    w.write(msgspec.structs.replace(w.seen.status, upgrades=[]))
+    w.write(migrate(msgspec.structs.replace(w.seen.status, upgrades=[], delivery=DeliveryStatus())))
     w.settle()
     assert [each[:2] for each in summary(w)] == results
     assert not any(r.started_at for r in w.seen.status.upgrades)

@@ -198,20 +198,6 @@ def ended_container(pod: PodObservation, terminated: dict[str, object]) -> Image
     return found
 
 
-@pytest.mark.parametrize(("ref", "rolls"), [(TAG, 0), (PINNED, 1)])
-def test_pods_with_a_launcher_that_cannot_copy_are_replaced(ref: str, rolls: int) -> None:
-    """An earlier release injected them. A tag cannot be resolved without such a pod."""
-    w = image_world(from_image(ref))
-    w.reconcile()
-    pod = w.find("web-0")
-    ended = {"exitCode": 2, "finishedAt": format_time(w.now)}
-    w.put(msgspec.structs.replace(pod, image_containers=(ended_container(pod, ended),)))
-    w.reconcile()
-    shown = "Fallback" if rolls else "Ready"
-    assert "its launcher is of an earlier release" in w.message(shown)
-    assert len(w.rolls) == rolls
-
-
 def test_a_program_with_other_libraries_than_the_workloads_image_is_rejected() -> None:
     """New pods would have the same ones."""
     w = image_world(from_image())

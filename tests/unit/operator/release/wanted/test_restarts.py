@@ -226,11 +226,6 @@ def test_undo_goes_to_the_version_before_and_no_change_brings_the_undone_one_bac
     assert "cannot restart: version next" in w.seen.status.request_refused
 
 
-def older_launcher(w):
-    for pod in w.seen.pods:
-        w.change(pod, launcher=msgspec.structs.replace(pod.agent.launcher, configurable=False))
-
-
 def each_pod(**fields):
     def prepare(w):
         for pod in w.seen.pods:
@@ -240,7 +235,6 @@ def each_pod(**fields):
 
 
 OBSTACLES = {
-    "earlier release": older_launcher,
     "images.enabled": lambda w: setattr(
         w, "refuses", 'cannot patch resource "pods/ephemeralcontainers"'
     ),

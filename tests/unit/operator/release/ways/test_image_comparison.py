@@ -190,14 +190,17 @@ def test_the_containers_have_the_apps_user_and_no_more_rights() -> None:
     assert own.items() <= restricted.items()
 
 
-def test_an_upgrade_that_5c3b093_began_goes_on_with_what_its_launchers_can_do() -> None:
+def test_upgrade_of_format_2_goes_on_after_the_comparison_that_it_lacks() -> None:
     w = following()
     w.reconcile()
     w.run_containers()
     w.reconcile()
-    w.stored["image"]["compared"] = []
-    w.seen = replace(w.seen, status=msgspec.convert(w.stored, type(w.seen.status)))
-    before = len(w.added)
+    compared = w.seen.status.image.compared
+    w.write(
+        msgspec.structs.replace(
+            w.seen.status, image=msgspec.structs.replace(w.seen.status.image, compared=[])
+        )
+    )
     w.settle()
     assert (w.condition("Ready"), w.rolls) == (("True", "Upgraded"), [])
-    assert {(a.comparison, a.followed) for a in w.added[before:]} == {(None, False)}
+    assert w.seen.status.image.compared == compared != []

@@ -243,13 +243,12 @@ class InitWorld(ImageWorld):
         return {dict(pod.init_images)["migrate"] for pod in self.seen.pods}
 
 
-def released(stops_first=True, **fields):
+def released(**fields):
     """Three pods, and a held release."""
     w = InitWorld(image_world(FOLLOWS, strategy=Strategy(early_start=EarlyStart())).seen)
     record = InjectionRecord(init_containers={"migrate": 0})
     for pod in w.seen.pods:
         w.put(msgspec.structs.replace(pod, record=record, init_images=(("migrate", "app:1"),)))
-        w.change(pod, stops_first=stops_first)
     w.change_workload(spec=read(release("app:1", **fields)).spec)
     w.settle(5)
     held = read(changed(release("app:1", **fields), release("app:2", **fields)))
@@ -284,11 +283,6 @@ def test_a_failure_rejects_the_release_and_no_earlier_migration_runs():
     assert w.seen.workload.hold.state is HoldState.FAILED
     assert "init container migrate" in w.seen.workload.hold.failure
     assert (w.rolls, w.images(), len([runs for _, runs in w.given if runs])) == ([], {"app:1"}, 3)
-
-
-def test_an_earlier_agent_gets_no_command():
-    w = released(stops_first=False)
-    assert (w.given, len(w.rolls)) == ([], 1)
 
 
 def test_a_container_that_cannot_start_leads_to_a_rolling_update():

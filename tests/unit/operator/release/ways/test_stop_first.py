@@ -281,10 +281,12 @@ def test_version_is_recorded_and_stored_before_a_pod_stops():
 
 def test_all_pods_are_replaced_if_one_cannot_stop_first():
     w = stopping(GOOD)
-    w.change(w.find("web-0"), stops_first=False)
+    pod = w.find("web-0")
+    record = msgspec.structs.replace(pod.record, stop_first=False)
+    w.put(msgspec.structs.replace(pod, record=record, probes_are_gated=False))
     run(w, 3)
     assert (w.stopped, len(w.rolls)) == ([], 1)
-    assert "earlier release" in w.seen.status.upgrades[-1].message
+    assert "was not created for that" in w.seen.status.upgrades[-1].message
 
 
 def test_workers_stop_first_without_leaving_a_service():

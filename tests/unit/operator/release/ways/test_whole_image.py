@@ -18,7 +18,6 @@ from hotupgrade_operator.objects.twin_pod import Container
 from hotupgrade_operator.release.wanted.image import followed_image
 from tests.worlds.followed_image import FOLLOWS
 from tests.worlds.image_world import BEHIND_A_SCRIPT, digest, image_world
-from tests.worlds.stopping_world import with_launcher
 from tests.worlds.twin_world import INTERRUPTED, WHOLE, twin_world
 
 FIRST, SECOND, THIRD = (f"app:{tag}@{digest(n)}" for tag, n in ((1, 1), (2, 4), (3, 5)))
@@ -316,16 +315,15 @@ def test_a_release_that_a_copy_cannot_bring_names_scope_image():
     assert w.seen.status.image.refused.endswith("enable deployment/web --scope Image -n default")
 
 
-@pytest.mark.parametrize(("is_new", "stops"), [(True, False), (False, False), (True, True)])
-def test_program_behind_a_script_needs_a_new_launcher_and_two_processes(is_new, stops):
+@pytest.mark.parametrize("stops", [False, True])
+def test_program_behind_a_script_needs_two_processes(stops):
     w, changed = image_world(FOLLOWS), msgspec.structs.replace
-    with_launcher(w, searches_path=is_new)
     pods = (changed(p, record=changed(p.record, stop_first=stops)) for p in w.seen.pods)
     w.seen = replace(w.seen, pods=tuple(pods))
     w.differences["app:1"] = BEHIND_A_SCRIPT
     w.set_image("app:2")
     w.settle(rounds=3)
-    assert ("a script starts" in w.seen.status.image.refused) == (stops or not is_new)
+    assert ("a script starts" in w.seen.status.image.refused) == stops
 
 
 @pytest.mark.parametrize(

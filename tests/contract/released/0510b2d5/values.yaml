@@ -3,8 +3,10 @@
 nameOverride: ""
 fullnameOverride: ""
 
+namespaces: []  # the operator has rights, webhooks and watches only in these, which must exist; empty: in all; docs/install.md
+
 image:
-  registry: ""  # required: where you pushed the images of deploy/Dockerfile.*
+  registry: ""  # required: where the images are; `make release` sets it, and both digests
   pullPolicy: IfNotPresent
   pullSecrets: []  # for the operator's image; for the agent's image see agent.imagePullSecrets
   operator:
@@ -24,14 +26,14 @@ operator:
   replicas: 2  # all serve the webhook, one reconciles
   resources:
     requests: {cpu: 50m, memory: 128Mi}
-    limits: {memory: 512Mi}
+    limits: {memory: 512Mi}  # also limits the connections to agents; docs/limits.md
   priorityClassName: ""
   nodeSelector: {kubernetes.io/os: linux}
   tolerations: []
   affinity: {}
   podLabels: {}
   podAnnotations: {}
-  hostNetwork: false  # for API servers that can only reach nodes; docs/how-to/install.md
+  hostNetwork: false  # for API servers that can only reach nodes; docs/install.md
   webhookPort: 9443  # with hostNetwork, both ports must be free on the nodes
   metricsPort: 9442
 
@@ -39,11 +41,11 @@ agent:
   port: 9440  # https, for the operator
   formerPorts: []  # earlier values of port, on which existing pods still listen
   metricsPort: 9441
-  resources:  # of each of the containers boot and agent
-    requests: {cpu: 20m, memory: 96Mi}
+  resources:  # of each of the containers boot and agent; a small Burstable pod requests less CPU than this default; docs/cluster.md
+    requests: {cpu: 20m, memory: 40Mi}
     limits: {cpu: 200m, memory: 96Mi}  # only if the pod's own containers have a limit for the same resource
   imagePullSecrets: []  # names of Secrets in the namespaces of the injected pods
-  artifacts:  # how pods reach artifact servers; docs/how-to/artifact-servers.md
+  artifacts:  # how pods reach artifact servers; docs/artifacts.md
     caBundle: ""  # PEM: private CAs, in addition to the public ones
     httpProxy: ""  # http://HOST:PORT, for http:// URLs
     httpsProxy: ""  # for https:// URLs
@@ -52,25 +54,62 @@ agent:
 
 analysis:
   prometheus:
-    allowedHosts: ["*"]  # HOST[:PORT] or *.DOMAIN that a HotUpgrade may use; docs/how-to/analysis.md
+    allowedHosts: ["*"]  # HOST[:PORT] or *.DOMAIN that a HotUpgrade may use; docs/analysis.md
     ports: [9090]  # that networkPolicy allows the operator to reach, at any address
+  webhook:
+    allowedHosts: []  # the same for gates and smoke tests, which may send a POST to any path there
+    ports: []  # that networkPolicy allows the operator to reach, at any address
+
+notifications:  # docs/monitor.md
+  allowedHosts: [hooks.slack.com, "*.api.powerplatform.com", "*.logic.azure.com"]  # HOST[:PORT] or *.DOMAIN that may get a POST
+  ports: []  # that networkPolicy allows the operator to reach, at any address: 443 for Slack and Teams
+
+failureLogs:
+  enabled: false  # lets the operator read the logs of all pods, for spec.failureLogLines; docs/security.md
+
+logFormat: text  # or json; of the operator, and of the agents in new pods
+
+tracing:
+  endpoint: ""  # of a collector for OTLP over HTTP, such as http://jaeger.monitoring.svc:4318
+  headersSecret: ""  # a Secret in the operator's namespace whose key headers has one NAME: VALUE in each line
 
 images:
-  enabled: false  # lets the operator copy artifacts out of container images; docs/how-to/images.md
+  all: false  # turns on the next three, whatever they say; docs/install.md names the permissions
+  enabled: false  # lets the operator inspect container images, and copy artifacts out of them; docs/upgrade.md
   follow: false  # lets it upgrade pods hot after `kubectl set image`; needs enabled
+  whole: false  # lets it change images of running pods, for scope Image and init containers; needs follow; docs/security.md
+  # Labels that may change with the image, besides app.kubernetes.io/version and helm.sh/chart; docs/rules.md
+  versionLabels:
+  - version
+  - chart
+  - appVersion
+  - app-version
+  - app_version
+  - app.version
+  - chartVersion
+  - chart-version
+  - chart_version
+  - imageTag
+  - image-tag
+  - build
+  - commit
+  - git-commit
+  - git-sha
+  - app.openshift.io/runtime-version
+  - tags.datadoghq.com/version
 
 autoscaling:
-  enabled: false  # lets the operator hold autoscalers during upgrades; docs/how-to/autoscaling.md
+  enabled: false  # lets the operator hold autoscalers during upgrades; docs/cluster.md
 
 resize:
-  enabled: false  # lets the operator enlarge containers during upgrades; docs/how-to/memory.md
+  enabled: false  # lets the operator enlarge containers during upgrades; docs/cluster.md
 
 istio:
-  enabled: false  # lets the operator set weights of VirtualServices; docs/how-to/istio.md
+  enabled: false  # lets the operator set weights of VirtualServices; docs/canary.md
   propagationSeconds: 12  # until all proxies have applied a change of routes or pods
 
 gatewayAPI:
-  enabled: false  # lets the operator set weights of HTTPRoutes; docs/how-to/gateway-api.md
+  enabled: false  # lets the operator set weights of HTTPRoutes and GRPCRoutes; docs/canary.md
   propagationSeconds: 30  # the same; cloud load balancers take up to 20 s
 
 serviceAccount:
@@ -92,13 +131,13 @@ networkPolicy:
   webhookFrom: []  # peers that may call the webhook; empty: any
   metricsFrom: []  # peers that may scrape; empty: any
 
-monitoring:  # the custom resources need the Prometheus Operator; docs/how-to/monitor.md
+monitoring:  # the custom resources need the Prometheus Operator; docs/monitor.md
   scrapeAnnotations: false  # prometheus.io/... on the operator's pods
   serviceMonitor:  # the operator
     enabled: false
     interval: 30s
     labels: {}  # labels that your Prometheus selects
-  podMonitor:  # the agents, in every namespace
+  podMonitor:  # the agents
     enabled: false
     interval: 30s
     labels: {}
@@ -106,7 +145,9 @@ monitoring:  # the custom resources need the Prometheus Operator; docs/how-to/mo
     enabled: false
     app: false  # alerts about the app's errors and latency; see monitoring/app-alerts.yaml
     labels: {}
-    runbooks: https://hotupgrade.io/docs/runbooks  # the URL of docs/runbooks
+    runbooks: https://hotupgrade.io/docs/runbooks  # a placeholder: set the URL of your copy of docs/monitor.md
   dashboard:  # a ConfigMap for the sidecar of Grafana, which selects it by label
     enabled: false
     labels: {grafana_dashboard: "1"}
+
+keysDigest: "c99b0ab0dabd"  # do not set: tells the values of this release from those that --reuse-values kept

@@ -1,0 +1,106 @@
+"""Reads what the operator stored in earlier formats, so that no decision has to know them.
+
+tests/README.md lists the formats. A field that a later format added needs nothing here: its default
+stands for the time before it.
+"""
+
+from dataclasses import dataclass
+from typing import Any
+
+from msgspec.structs import replace
+
+from hotupgrade_api.resource import LABEL_HELD
+from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
+from hotupgrade_api.upgrade_record import Result, UpgradeRecord
+from hotupgrade_operator.objects.kube.resource import Object, annotations_of
+from hotupgrade_operator.objects.template_image import differ_only_in_image
+
+
+def migrate(status: HotUpgradeStatus) -> HotUpgradeStatus:
+    """Formats 1 and 2 have only status.history. Returns the status with status.upgrades."""
+    if status.upgrades or status.delivery.way or not status.history:
+        return status
+    entries = sorted(status.history, key=lambda entry: _is_open(entry, status))
+    records = [_record(entry, status) for entry in entries]
+    # The history lacks the version that the pods had first. A reconcile adds it as number 1.
+    first = 1 if any(each.result == Result.STABLE for each in records) else 2
+    return replace(status, upgrades=[replace(r, number=n) for n, r in enumerate(records, first)])
+
+
+def _is_open(entry: HistoryEntry, status: HotUpgradeStatus) -> bool:
+    return not entry.result and entry.revision == status.update_revision
+
+
+def _record(entry: HistoryEntry, status: HotUpgradeStatus) -> UpgradeRecord:
+    record = UpgradeRecord(
+        number=0, revision=entry.revision, version=entry.version, image=entry.image
+    )
+    if _is_open(entry, status):
+        return replace(record, started_at=status.upgrade_started_at or entry.time)
+    result = entry.result or Result.SUPERSEDED.value
+    return replace(
+        record, ended_at=entry.time, result=result, reason=entry.reason, message=entry.message
+    )
+
+
+@dataclass(frozen=True)
+class _HoldField:
+    """A field below `spec` that keeps the controller from replacing pods while it is `held`."""
+
+    path: tuple[str, ...]
+    held: object
+    free: object
+
+    def is_held(self, workload: Object) -> bool:
+        found: Any = workload["spec"]
+        for name in self.path:
+            found = (found or {}).get(name)
+        return bool(found == self.held)
+
+
+_HOLD_FIELDS = {
+    "Deployment": _HoldField(("paused",), held=True, free=False),
+    # Pods with a lower ordinal than the partition are not replaced.
+    "StatefulSet": _HoldField(
+        ("updateStrategy", "rollingUpdate", "partition"), held=(1 << 31) - 1, free=0
+    ),
+    "DaemonSet": _HoldField(("updateStrategy", "type"), held="OnDelete", free="RollingUpdate"),
+}
+
+
+def is_held_by_field(workload: Object) -> bool:
+    """A hold of format 2 has the label and no record, and has set a field of the spec. It does not
+    say which template was good, so it cannot be converted, and keeps its form until it ends."""
+    without_record = _is_labelled(workload) and "hotupgrade.io/hold" not in annotations_of(workload)
+    return without_record and _HOLD_FIELDS[workload["kind"]].is_held(workload)
+
+
+def releasing_patch(workload: Object) -> Object:
+    """Returns the merge patch for `spec` that ends the workload's hold."""
+    field = _HOLD_FIELDS[workload["kind"]]
+    return _with_value({}, field.path, field.free) if is_held_by_field(workload) else {}
+
+
+def edited_hold(
+    before: Object, after: Object, container: str, is_stopped: bool
+) -> tuple[Object, bool]:
+    """Returns the workload to store after an edit during a hold by field, and whether the hold goes
+    on. `is_stopped` says that the settings of `after` keep the controller from replacing pods."""
+    field = _HOLD_FIELDS[after["kind"]]
+    old, new = before["spec"]["template"], after["spec"]["template"]
+    is_held = field.is_held(after)
+    if is_stopped and not is_held:
+        return after, False
+    resumed = after["kind"] == "Deployment" and _is_labelled(after) and not is_held and old == new
+    unlabelled = is_held and not _is_labelled(after)
+    ends = resumed or unlabelled or not differ_only_in_image(old, new, container)
+    return _with_value(after, ("spec", *field.path), field.free if ends else field.held), not ends
+
+
+def _is_labelled(workload: Object) -> bool:
+    return LABEL_HELD in (workload["metadata"].get("labels") or {})
+
+
+def _with_value(whole: Object, path: tuple[str, ...], value: object) -> Object:
+    name, rest = path[0], path[1:]
+    return {**whole, name: _with_value(whole.get(name) or {}, rest, value) if rest else value}
