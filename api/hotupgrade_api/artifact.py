@@ -109,7 +109,10 @@ class PlatformArtifact(Wire, frozen=True, kw_only=True):
     source: Source
     """Where the file is fetched from. All platforms must use the same host and port."""
     sha256: Sha256
-    """The file's digest, as sha256sum prints it."""
+    """The file's digest, as for `artifact.sha256`."""
+
+    def __post_init__(self) -> None:
+        _keep_only_digits(self)
 
 
 class Artifact(Wire, frozen=True, kw_only=True):
@@ -119,7 +122,8 @@ class Artifact(Wire, frozen=True, kw_only=True):
     source: Source | None = None
     """Where the file is fetched from. A change of the source alone starts no upgrade."""
     sha256: Sha256 | None = None
-    """The file's digest, as sha256sum prints it. A file with another digest is never run."""
+    """The file's digest; for an archive, that of the archive. It may be the file's line of
+    sha256sum or checksums.txt, or begin with `sha256:`. A file with another digest is never run."""
     version: Version = ""
     """The version's name, for people; published on the pods. Not part of the revision."""
     platforms: Annotated[dict[str, PlatformArtifact], msgspec.Meta(max_length=16)] = {}
@@ -140,6 +144,16 @@ class Artifact(Wire, frozen=True, kw_only=True):
     """Nothing: a hot upgrade is possible. Restart: the pods must be replaced."""
     size_limit_bytes: Annotated[int, msgspec.Meta(ge=1, le=1 << 36)] = 1 << 30
     """A larger file is not fetched. The files in an archive may take as much, too."""
+
+    def __post_init__(self) -> None:
+        _keep_only_digits(self)
+
+
+def _keep_only_digits(file: Artifact | PlatformArtifact) -> None:
+    """In lower case. So the spelling changes no revision, and every agent can read the digest."""
+    if file.sha256:
+        digits = file.sha256.split()[0].lower().removeprefix("sha256:")
+        msgspec.structs.force_setattr(file, "sha256", digits)
 
 
 def is_whole_image(artifact: Artifact | None) -> bool:

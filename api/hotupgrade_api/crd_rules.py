@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from hotupgrade_api.scalars import PASTED_SHA256
 from hotupgrade_api.handoff import ADDRESS
 from hotupgrade_api.health import KINDS
 from hotupgrade_api.resource import LABEL_NAME
@@ -24,7 +25,7 @@ KEPT = "is immutable"
 # estimated cost of the rule would be too high.
 FORMS = {
     "^(100|[1-9]?[0-9])%$": "must be an integer, or 0% to 100%",
-    "^[0-9a-f]{64}$": "must be 64 digits of 0-9 and a-f, as sha256sum prints them",
+    PASTED_SHA256: "must be 64 digits of 0-9 and a-f, or one line as sha256sum prints it",
     "^https?://": "must be http://HOST/... or https://HOST/...",
     "^/": "must be a path that begins with /",
     "^[A-Za-z0-9._-]+$": "must consist of letters, digits, ., _ and -",

@@ -6,7 +6,9 @@ import msgspec
 
 NonEmpty = Annotated[str, msgspec.Meta(min_length=1)]
 Name = Annotated[str, msgspec.Meta(min_length=1, max_length=253)]
-Sha256 = Annotated[str, msgspec.Meta(max_length=64, pattern="^[0-9a-f]{64}$")]
+# As people paste it: a line of sha256sum or checksums.txt, or with the prefix of a registry.
+PASTED_SHA256 = r"^[ \t]*([Ss][Hh][Aa]256:)?[0-9a-fA-F]{64}([ \t][^\r\n]*)?\s*$"
+Sha256 = Annotated[str, msgspec.Meta(max_length=512, pattern=PASTED_SHA256)]
 Seconds = Annotated[int, msgspec.Meta(ge=0, le=86400)]
 Port = Annotated[int, msgspec.Meta(ge=1, le=65535)]
 Scheme = Literal["HTTP", "HTTPS"]

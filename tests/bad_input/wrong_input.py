@@ -92,7 +92,7 @@ OF_STRUCTURE = [
     one("spec.revisionHistoryLimit", 101, "than or equal to 100"),
     one("spec.artifact.version", 1.8, "string"),
     one("spec.artifact.version", "v" * 129, "more than 128"),
-    one("spec.artifact.sha256", "a" * 65, "more than 64"),
+    one("spec.artifact.sha256", "a" * 513, "more than 512"),
     one("spec.artifact.sizeLimitBytes", "12", "integer"),
     one("spec.artifact.sizeLimitBytes", 0, "than or equal to 1"),
     one("spec.artifact.sizeLimitBytes", 1 << 40, "than or equal to 68719476736"),
@@ -165,7 +165,8 @@ OF_RULES = [
     Wrong({"metadata.name": "x" * 64}, ("at most 63 characters",)),
     one("spec.artifact.version", "1\n2", "must be one line of text"),
     one("spec.artifact.sha256", "abc", "must be 64 digits of 0-9 and a-f"),
-    one("spec.artifact.sha256", "A" * 64, "must be 64 digits of 0-9 and a-f"),
+    one("spec.artifact.sha256", "a" * 128, "must be 64 digits of 0-9 and a-f"),
+    one("spec.artifact.sha256", f"{SHA256}  a\n{SHA256}  b", "one line as sha256sum prints it"),
     one(ARTIFACT, {"source": SOURCE}, "source and sha256 must be set together"),
     one(ARTIFACT, {"version": "2"}, "must have exactly one of source, platforms"),
     Wrong(

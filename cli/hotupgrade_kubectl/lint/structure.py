@@ -25,7 +25,6 @@ TYPES = {
     "object": "an object",
     "string": "text",
 }
-ALGORITHM = "sha256:"  # as container registries write a digest
 # A `$` of a pattern, or a part in which it is a character: an escape or a class.
 _DOLLAR = re.compile(r"\$|\\.|\[(?:\\.|[^]\\])*\]")
 BOUNDS = {
@@ -149,8 +148,6 @@ def _remedy(error: Any, value: Any, bound: Any) -> str:
             return FORMS.get(bound, f"must match {bound}")
         case "minimum" if error.schema.get("exclusiveMinimum"):
             return f"must be more than {bound}"
-        case "maxLength" if value.startswith(ALGORITHM):
-            return f"must be the digits alone, without {ALGORITHM}"
     return BOUNDS[error.validator].format(bound)
 
 

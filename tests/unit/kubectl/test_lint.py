@@ -62,7 +62,6 @@ def test_an_artifact_may_follow_the_workloads_image() -> None:
         ("metadata.lables", {}, "", "unknown field", "labels"),
         ("kind", "HotUpgrad", "", "'HotUpgrad' is unknown", "HotUpgrade"),
         ("apiVersion", "hotupgrades.io/v1alpha1", "", "has no HotUpgrade", "hotupgrade.io/v1"),
-        ("spec.artifact.sha256", f"sha256:{'0' * 64}", "", "out of bounds", "without sha256:"),
         ("spec.workloadRef", {"kind": "Deployment"}, ".apiVersion", "is missing", "text"),
         ("spec.workloadRef", REF | {"name": ""}, ".name", "out of bounds", "at least 1 characters"),
         ("spec.artifact.version", "v" * 129, "", "out of bounds", "at most 128 characters"),

@@ -16,6 +16,7 @@ MAX_URL_CHARACTERS = 100  # in a message
 MAX_BYTES = 16 << 10  # the status has the artifact of each version in its history
 # https://kubernetes.io/docs/concepts/overview/working-with-objects/names/#dns-subdomain-names
 OBJECT_NAME = re.compile(r"[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*")
+UNPACKED = "to take only the program out of the archive, remove format"
 BUCKET = re.compile(r"[A-Za-z0-9._-]+")
 
 
@@ -46,7 +47,12 @@ def folder_problem(spec: HotUpgradeSpec) -> str:
     if not is_folder_path(artifact.replaces):
         return (
             f"spec.artifact.replaces is {artifact.replaces!r}, and spec.artifact.format is "
-            f"{artifact.format}: must be the absolute path of a folder, such as /app"
+            f"{artifact.format}: must be the absolute path of a folder, such as /app; {UNPACKED}"
+        )
+    if spec.command[:1] == [artifact.replaces]:
+        return (
+            f"spec.artifact.replaces is the program {artifact.replaces!r}, and "
+            f"spec.artifact.format is {artifact.format}: must be a folder; {UNPACKED}"
         )
     if spec.handoff.signal is not None:
         return (
