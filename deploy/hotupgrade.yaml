@@ -265,11 +265,11 @@ spec:
                       message: must have exactly one of http, oci, s3
                   sha256:
                     type: string
-                    maxLength: 64
+                    maxLength: 512
                     x-kubernetes-validations:
-                    - rule: self.matches(r'^[0-9a-f]{64}$')
-                      message: must be 64 digits of 0-9 and a-f, as sha256sum prints them
-                    description: The file's digest, as sha256sum prints it. A file with another digest is never run.
+                    - rule: self.matches(r'^[ \t]*([Ss][Hh][Aa]256:)?[0-9a-fA-F]{64}([ \t][^\r\n]*)?\s*$')
+                      message: must be 64 digits of 0-9 and a-f, or one line as sha256sum prints it
+                    description: The file's digest; for an archive, that of the archive. It may be the file's line of sha256sum or checksums.txt, or begin with `sha256:`. A file with another digest is never run.
                   version:
                     type: string
                     maxLength: 128
@@ -344,11 +344,11 @@ spec:
                             message: must have exactly one of http, oci, s3
                         sha256:
                           type: string
-                          maxLength: 64
-                          description: The file's digest, as sha256sum prints it.
+                          maxLength: 512
+                          description: The file's digest, as for `artifact.sha256`.
                           x-kubernetes-validations:
-                          - rule: self.matches(r'^[0-9a-f]{64}$')
-                            message: must be 64 digits of 0-9 and a-f, as sha256sum prints them
+                          - rule: self.matches(r'^[ \t]*([Ss][Hh][Aa]256:)?[0-9a-fA-F]{64}([ \t][^\r\n]*)?\s*$')
+                            message: must be 64 digits of 0-9 and a-f, or one line as sha256sum prints it
                       required:
                       - source
                       - sha256
@@ -1871,9 +1871,9 @@ spec:
                               - key
                         sha256:
                           type: string
-                          maxLength: 64
-                          pattern: ^[0-9a-f]{64}$
-                          description: The file's digest, as sha256sum prints it. A file with another digest is never run.
+                          maxLength: 512
+                          pattern: ^[ \t]*([Ss][Hh][Aa]256:)?[0-9a-fA-F]{64}([ \t][^\r\n]*)?\s*$
+                          description: The file's digest; for an archive, that of the archive. It may be the file's line of sha256sum or checksums.txt, or begin with `sha256:`. A file with another digest is never run.
                         version:
                           type: string
                           maxLength: 128
@@ -1938,9 +1938,9 @@ spec:
                                     - key
                               sha256:
                                 type: string
-                                maxLength: 64
-                                pattern: ^[0-9a-f]{64}$
-                                description: The file's digest, as sha256sum prints it.
+                                maxLength: 512
+                                pattern: ^[ \t]*([Ss][Hh][Aa]256:)?[0-9a-fA-F]{64}([ \t][^\r\n]*)?\s*$
+                                description: The file's digest, as for `artifact.sha256`.
                             required:
                             - source
                             - sha256

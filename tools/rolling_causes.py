@@ -255,6 +255,9 @@ CURES: dict[Id, Cures] = {
         "The launcher cannot hand over the sockets of [this program](limits.md#programs).": (
             "There is none."
         ),
+        "The running versions leave no room for the next one in the pod's store.": (
+            "Raise the chart's `agent.storeLimitBytes`."
+        ),
         "New configuration removes a key, or changes a file that is mounted with `subPath`.": (
             "See [Configuration](configuration.md#what-needs-new-pods)."
         ),
@@ -271,7 +274,8 @@ CURES: dict[Id, Cures] = {
         )
     },
     Id.OUTDATED_POD: {
-        "The pod is older than [a field of the HotUpgrade](rules.md#fields-for-new-pods).": ONCE
+        "The pod is older than [a field of the HotUpgrade](rules.md#fields-for-new-pods).": ONCE,
+        "Its agent is of 0.4.0, and the program is in [an archive](artifacts.md#archives).": ONCE,
     },
     Id.CONFIGURATION: {
         "New configuration cannot be applied in the pod.": (

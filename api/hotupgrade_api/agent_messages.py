@@ -243,6 +243,7 @@ class AgentStatus(Wire, frozen=True, kw_only=True):
     hot_upgrade_uid: str = ""  # the pod's HotUpgrade; empty: none yet
     trust: str = ""  # digest of the CA bundle, see trust_digest
     store_room_bytes: Bytes | None = None  # free space
+    takes_program: bool = False  # out of an archive with format Auto; False: agent of 0.4.0
     # These three are always sent as true. Only the operator of 0.4.0 reads them.
     watchable: bool = False
     all_probes: bool = False

@@ -2,10 +2,10 @@
 
 from typing import Any
 
-from hotupgrade_api.scalars import PASTED_SHA256
 from hotupgrade_api.handoff import ADDRESS
 from hotupgrade_api.health import KINDS
 from hotupgrade_api.resource import LABEL_NAME
+from hotupgrade_api.scalars import PASTED_SHA256
 
 Schema = dict[str, Any]
 Rules = dict[str, list[Schema]]  # by the type's name

@@ -318,6 +318,10 @@ OF_OPERATOR = [
         ("spec.artifact.replaces is 'app'", "must be the absolute path of a folder, such as /app"),
     ),
     Wrong(
+        {"spec.artifact.format": "TarGz", "spec.artifact.replaces": "/a", "spec.command": ["/a"]},
+        ("spec.artifact.replaces is the program '/a'", "must be a folder", "remove format"),
+    ),
+    Wrong(
         {"spec.artifact.source": {"oci": {"ref": "a:1"}}, "spec.artifact.format": "TarGz"},
         ("spec.artifact.format is set with source.oci", "its path may be a file or a folder"),
     ),

@@ -122,6 +122,7 @@ class StatusApi:
             hot_upgrade_uid=self.target.hot_upgrade_uid,
             trust=trust_digest(self.listener.ca_bundle),
             store_room_bytes=self.store.room_bytes(),
+            takes_program=True,
             watchable=True,
             all_probes=True,
             stops_first=True,

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from msgspec.structs import replace
 
 from hotupgrade_api.agent_messages import AgentStatus
-from hotupgrade_api.artifact import is_whole_image
+from hotupgrade_api.artifact import Artifact, ArtifactFormat, is_archive_name, is_whole_image
 from hotupgrade_api.handoff import Activation, Handoff, HandoffMode
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.launcher_status import Mode
@@ -89,6 +89,19 @@ def other_mode(agent: AgentStatus, handoff: Handoff) -> str:
         f"its launcher runs in mode {agent.mode}, spec.handoff.mode is {handoff.mode.value}; "
         f"a new pod runs in that one {RESTART}"
     )
+
+
+def runs_archive(agent: AgentStatus, artifact: Artifact | None) -> str:
+    """Returns why the agent would start the archive itself, and reject a good version. The operator
+    does not see the file, so it goes by the name."""
+    if agent.takes_program or artifact is None or artifact.format is not ArtifactFormat.AUTO:
+        return ""
+    sources = filter(None, (artifact.source, *(p.source for p in artifact.platforms.values())))
+    names = (s.http.url if s.http else s.s3.key if s.s3 else "" for s in sources)
+    is_packed = any(is_archive_name(name.partition("?")[0]) for name in names)
+    if not is_packed or is_archive_name(artifact.replaces):
+        return ""
+    return f"its agent cannot take the program out of an archive; a new pod's can {RESTART}"
 
 
 def outdated_settings(record: InjectionRecord, spec: HotUpgradeSpec) -> str:

@@ -23,7 +23,7 @@ from hotupgrade_operator.release.model.observation import UNREAD, Observation, P
 from hotupgrade_operator.release.model.origin import origin
 from hotupgrade_operator.release.model.standing import has_restart
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release
-from hotupgrade_operator.release.wanted.drift import Drift, find_drift, other_mode
+from hotupgrade_operator.release.wanted.drift import Drift, find_drift, other_mode, runs_archive
 
 AGENT_START_SECONDS = 15.0
 TIMEOUT_SECONDS = 60.0  # without an answer; an update of the launcher or a busy node takes less
@@ -107,7 +107,9 @@ def _incapable(pod: PodObservation, spec: HotUpgradeSpec, drift: Drift) -> str:
     agent = pod.agent
     if spec is UNREAD or not (agent and agent.hot_capable and agent.launcher):
         return ""
-    return other_mode(agent, spec.handoff) or drift.for_handover
+    return (
+        other_mode(agent, spec.handoff) or runs_archive(agent, spec.artifact) or drift.for_handover
+    )
 
 
 def _late_resize(pod: PodObservation, now: datetime) -> str:
