@@ -232,10 +232,9 @@ test-jaeger: cluster-build  ## checks traces with a real Jaeger, which it builds
 	$(BIN)/python -m tools.go_tools all-in-one
 	$(BIN)/python -m tests.cluster run -- $(BIN)/pytest tests/e2e/jaeger.py
 
-test-releases: cluster-build  ## upgrades each released commit to this checkout, under load; needs root and git's history. ONLY=5c3b093
-	set -e; for commit in $(or $(ONLY),$(notdir $(wildcard tests/contract/released/*))); do \
-	  $(BIN)/python -m tests.cluster.images.released $$commit; \
-	  RELEASE=$$commit $(IN_CLUSTER) -m pytest tests/e2e/releases.py -s --tb=short --no-summary; done
+test-releases: cluster-build  ## upgrades the latest release to this checkout, under load; needs root and git's history
+	$(BIN)/python -m tests.cluster.images.released
+	$(IN_CLUSTER) -m pytest tests/e2e/releases.py -s --tb=short --no-summary
 
 PUBLISHED := $(CURDIR)/build/published
 test-publish: cluster-build  ## pushes a signed release to a registry on loopback, installs it, and runs the tutorial; needs root

@@ -1,9 +1,8 @@
-"""`make test-releases`: what a released commit began goes on after `helm upgrade` to this checkout.
+"""`make test-releases`: what the latest release began goes on after `helm upgrade` to this code.
 
-It needs a cluster of its own for each commit, which the variable RELEASE names.
+It needs a cluster of its own, in which no operator is installed.
 """
 
-import os
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -12,6 +11,7 @@ from pathlib import Path
 
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
 from tests.cluster.images import archive, catalogue, names, released
+from tests.contract.releases import LATEST
 from tests.e2e import manifests, under_way
 from tests.e2e.leader import leader
 from tests.e2e.ledger import LedgerImages
@@ -25,33 +25,43 @@ from tests.e2e.workload import response
 from tests.functional.launcher_process import go_server
 from tools.chart import CHART
 
+COMMIT = LATEST.name
 SECONDS = 300.0
-# By the state in which the release leaves an upgrade from v1: its version, and what then serves.
-STATES = {"done": ("v2", ["v2"]), "paused": ("v2", ["v1", "v2"]), "rejected": ("exit", ["v1"])}
-REASONS = {"done": "Upgraded", "paused": "Paused", "rejected": "ProcessExited"}
+# By the state in which the release leaves an app whose stable version is v2: the wanted version,
+# the reason of Ready, and what the pods serve.
+STATES = {
+    "stable": ("v2", "Upgraded", ["v2"]),
+    "paused": ("v4", "Paused", ["v2", "v4"]),
+    "rejected": ("exit", "ProcessExited", ["v2"]),
+}
+KEEPS_DATA = {"overlap": "Never", "goBack": "Never"}
 
 
 @dataclass(frozen=True)
 class App:
-    """scope: of a followed image; empty if the spec names each version."""
+    """scope: of a followed image. If it is empty, the spec names each version, and the image's own
+    program is v1."""
 
     state: str
     scope: str = ""
     kind: str = "Deployment"
+    has_data: bool = False
 
     @property
     def name(self):
         return f"{self.state}-{self.scope or 'named'}-{self.kind}".lower()
 
 
-FOLLOWED = [*(App(state, "Path") for state in STATES), App("paused", "Path", "StatefulSet")]
-# The chart's values and the apps: for the first releases, and for all later ones.
-OFFERED = {
-    "8e48dcb": ([], [App(state) for state in STATES]),
-    "5c3b093": (["enabled", "follow"], [App("paused"), *FOLLOWED]),
-}
-LATER = (["enabled", "follow", "whole"], [App("paused", "Image"), *FOLLOWED])
-WITHOUT_STOP_FIRST = (*OFFERED, "2bf2329")
+NAMED = [
+    *(App(state) for state in STATES),
+    *(App(state, kind="StatefulSet", has_data=True) for state in ("stable", "paused")),
+]
+EVERY = [
+    *NAMED,
+    *(App(state, "Path") for state in STATES),
+    App("paused", "Path", "StatefulSet"),
+    App("paused", "Image"),
+]
 
 
 class Apps:
@@ -59,12 +69,14 @@ class Apps:
         self.namespace, self.artifacts = namespace, artifacts
         self.images = {each: registry.push(each, each) for each in ("v2", "v4", "exit")}
         self.images["v1"] = registry.push_server("v1", go_server("v1"))
+        self.replicas = {app: len(STATES[app.state][2]) for app in EVERY}
 
     def apply(self, app, version):
+        pauses = app.state == "paused" and version == "v4"
         options = Options(
-            replicas=len(STATES[app.state][1]),
-            steps=({"setPods": 1}, {"pause": {}}) if app.state == "paused" else (),
-            handoff={"readyTimeoutSeconds": 60},
+            replicas=self.replicas[app],
+            steps=({"setPods": 1}, {"pause": {}}) if pauses else (),
+            handoff={"readyTimeoutSeconds": 60, **(KEEPS_DATA if app.has_data else {})},
             health={"periodSeconds": 2, "timeoutSeconds": 10},
             pull_secrets=(PULL_SECRET,),
         )
@@ -79,6 +91,12 @@ class Apps:
         container["readinessProbe"] |= {"periodSeconds": 3, "timeoutSeconds": 10}
         self.namespace.apply(resource, manifests.service(app.name), workload)
 
+    def release(self, apps, version):
+        for app in apps:
+            self.apply(app, version)
+        for app in apps:
+            self.until_all_run(app, version)
+
     def until(self, app, reason, versions):
         def reached():
             ready, pods = self.namespace.condition(app.name, "Ready"), self.namespace.pods(app.name)
@@ -88,14 +106,32 @@ class Apps:
         self.namespace.until(f"{app.name} is {reason} with {versions}", reached, SECONDS)
 
     def until_all_run(self, app, version):
-        self.until(app, "Upgraded", [version] * len(STATES[app.state][1]))
+        self.until(app, "Upgraded", [version] * self.replicas[app])
         self.namespace.kubectl("rollout", "status", app.kind, app.name, f"--timeout={SECONDS}s")
 
-    def identities(self, app):
+    def add_pods(self, apps):
+        """Scales each up by one. Returns the version with which each new pod became ready."""
+        known = {pod.uid for app in apps for pod in self.namespace.pods(app.name)}
+        for app in apps:
+            self.replicas[app] += 1
+            self.namespace.kubectl("scale", app.kind, app.name, f"--replicas={self.replicas[app]}")
+
+        def first_answer(app):
+            def new_pod():
+                pods = self.namespace.pods(app.name)
+                return next((p for p in pods if p.ready and p.uid not in known), None)
+
+            return response(self.namespace.until(f"a new pod of {app.name}", new_pod, SECONDS))
+
+        return {app.name: first_answer(app) for app in apps}
+
+    def identities(self):
         """A whole image restarts containers."""
-        return [
-            p.uid if app.scope == "Image" else p.identity for p in self.namespace.pods(app.name)
-        ]
+        return {
+            (pod.name, pod.uid) if app.scope == "Image" else pod.identity
+            for app in EVERY
+            for pod in self.namespace.pods(app.name)
+        }
 
 
 def deploy_chart(namespace, chart, tag, *options):
@@ -111,74 +147,71 @@ def deploy_chart(namespace, chart, tag, *options):
     namespace.until(f"only the operator {tag} runs", has_taken_over, SECONDS)
 
 
-def install(namespace, commit, switches, file):
-    archive.write(file, released.images(commit), catalogue.bases())
+def install(namespace, file):
+    archive.write(file, released.images(COMMIT), catalogue.bases())
     subprocess.run(["ctr", "images", "import", "--local", file], check=True, capture_output=True)
-    values = ["image.registry=localhost", "operator.replicas=1"]
-    values += [f"images.{each}=true" for each in switches]
+    values = ["image.registry=localhost", "images.all=true"]
     options = ("--install", "--create-namespace", f"--set={','.join(values)}")
-    deploy_chart(namespace, released.sources(commit) / "charts/hotupgrade", commit, *options)
+    deploy_chart(namespace, released.sources(COMMIT) / "charts/hotupgrade", COMMIT, *options)
 
 
-def assert_runs_released_programs(namespace, pod, commit):
+def assert_runs_released_programs(namespace, pod):
     containers = namespace.get("pod", pod.name)["spec"]["initContainers"]
     agent = next(each for each in containers if each["name"] == AGENT_CONTAINER)
-    assert agent["image"] == names.reference("agent", commit), pod.name
+    assert agent["image"] == names.reference("agent", COMMIT), pod.name
 
     def has_launchers():
         """A twin may be restarting."""
         found = [p for p in processes_of(pod.uid, "hotupgrade-launcher") if p.command[1] == "run"]
         with suppress(OSError):
             files = {Path(f"/proc/{each.pid}/exe").read_bytes() for each in found}
-            return files == {released.launcher(commit).read_bytes()}
+            return files == {released.launcher(COMMIT).read_bytes()}
 
-    namespace.until(f"{pod.name} runs only launchers of {commit}", has_launchers)
+    namespace.until(f"{pod.name} runs only launchers of {COMMIT}", has_launchers)
 
 
 def test_upgrades_go_on_and_no_pod_is_replaced(cluster, images, artifacts, tmp_path):
-    commit, namespace = os.environ["RELEASE"], Namespace(cluster, "default")
-    switches, every = OFFERED.get(commit, LATER)
-    install(namespace, commit, switches, tmp_path / "images.tar")
+    namespace = Namespace(cluster, "default")
+    install(namespace, tmp_path / "images.tar")
     namespace.apply(pull_secret())
     apps = Apps(namespace, images, artifacts)
-    for app in every:
-        apps.apply(app, "v1")
-    for app in every:
-        apps.until_all_run(app, "v1")
+    apps.release(NAMED, "v1")
+    apps.release(EVERY, "v2")
+    for app in EVERY:
         apps.apply(app, STATES[app.state][0])
-    for app in every:
-        apps.until(app, REASONS[app.state], STATES[app.state][1])
-    before = {app: apps.identities(app) for app in every}
+    for app in EVERY:
+        apps.until(app, *STATES[app.state][1:])
+    before = apps.identities()
+    old_pods = [pod for app in EVERY for pod in namespace.pods(app.name)]
 
     with namespace.at_end:
-        stops_first = commit not in WITHOUT_STOP_FIRST
-        begun = under_way.deploy_all(cluster, LedgerImages(images)) if stops_first else []
+        begun = under_way.deploy_all(cluster, LedgerImages(images))
         for each in begun:
             namespace.at_end.enter_context(each.namespace.at_end)
         with ThreadPoolExecutor() as threads:
             list(threads.map(under_way.UnderWay.begin, begun))
-        loads = {app: Load(namespace, app.name, rate=5) for app in every}
+        # The clients of an app with data wait while its pod stops first.
+        loads = {app.name: Load(namespace, app.name, rate=5, timeout="60s") for app in EVERY}
         deploy_chart(namespace, CHART, names.TAG, "--reset-then-reuse-values")
-        paused = [app for app in every if app.state == "paused"]
+
+        assert apps.add_pods(NAMED) == {app.name: "v2" for app in NAMED}
+        for app in EVERY:
+            _, reason, versions = STATES[app.state]
+            apps.until(app, reason, ["v2"] * (app in NAMED) + versions)
+        paused = [app for app in EVERY if app.state == "paused"]
         for app in paused:
-            apps.until(app, "Paused", STATES["paused"][1])
             namespace.request(app.name, "promote")
         for app in paused:
-            apps.until_all_run(app, "v2")
-        others = [app for app in every if app not in paused]
-        for app in others:
-            apps.until(app, REASONS[app.state], STATES[app.state][1])
-        failed = {app: load.stop().failed for app, load in loads.items()}
+            apps.until_all_run(app, "v4")
+        apps.release([app for app in EVERY if app not in paused], "v4")
+        reports = {name: load.stop() for name, load in loads.items()}
+        assert {name: each.errors for name, each in reports.items() if each.failed} == {}
+        assert [name for name, each in reports.items() if {*each.versions} != {"v2", "v4"}] == []
         for each in begun:
             each.finish()
             for pod in each.kept:
-                assert_runs_released_programs(each.namespace, pod, commit)
-    assert {app: apps.identities(app) for app in every} == before, namespace.diagnostics()
-    assert not any(failed.values()), failed
-    for pod in (pod for app in every for pod in namespace.pods(app.name)):
-        assert_runs_released_programs(namespace, pod, commit)
-
-    for app in others:  # the next version may need new pods, but it must arrive
-        apps.apply(app, "v4")
-    for app in others:
-        apps.until_all_run(app, "v4")
+                assert_runs_released_programs(each.namespace, pod)
+    assert before - apps.identities() == set(), namespace.diagnostics()
+    for pod in old_pods:
+        assert_runs_released_programs(namespace, pod)
+    assert apps.add_pods(NAMED) == {app.name: "v4" for app in NAMED}

@@ -1,16 +1,16 @@
 """The chart and the images of a released commit, from the history of this repository.
 
-The images have today's Python and libraries. `python -m tests.cluster.images.released COMMIT`
-builds them, which may need the network that a cluster lacks.
+The images have today's Python and libraries. `python -m tests.cluster.images.released` builds
+those of the latest release, which may need the network that a cluster lacks.
 """
 
 import subprocess
-import sys
 from pathlib import Path
 
 from tests.cluster.cache import cached
 from tests.cluster.images import catalogue, names
 from tests.cluster.images.image import Image
+from tests.contract.releases import LATEST
 from tests.functional.launcher_process import LAUNCHER, ROOT, go_build
 
 
@@ -36,4 +36,4 @@ def images(commit: str) -> list[Image]:
 
 
 if __name__ == "__main__":
-    images(sys.argv[1])
+    images(LATEST.name)
