@@ -133,9 +133,9 @@ func mainUpgrade(args []string) int {
 	}
 	id := fmt.Sprintf("cli-%d-%d", os.Getpid(), time.Now().UnixNano())
 	o.command.Upgrade, o.command.AutoPromote, o.command.Hold = id, !o.hold, o.hold
-	if o.command.StopFirst { // an older launcher would ignore the field, and run both processes
+	if o.command.StopFirst { // the launcher for Windows would ignore the field, and run both processes
 		if s, err := c.Call(protocol.Command{Command: "status"}); err != nil || !s.StopsFirst {
-			return cli.Fail(cmp.Or(err, errors.New("cannot stop first: this launcher is too old, or runs on Windows")))
+			return cli.Fail(cmp.Or(err, errors.New("cannot stop first: this launcher runs on Windows")))
 		}
 	}
 	s, err := c.Call(o.command)

@@ -12,7 +12,7 @@ import (
 	"hotupgrade.io/launcher/internal/protocol"
 )
 
-// A launcher in a running pod may be replaced by one that is up to two releases newer, which must read its state and lose
+// A launcher in a running pod may be replaced by one of a later release, which must read its state and lose
 // nothing. The files are real states that were recorded at each release. Their names say how the launcher was started.
 func TestStatesOfReleasedLaunchersSurviveARoundTrip(t *testing.T) {
 	options := map[string][]string{
