@@ -3002,7 +3002,7 @@ spec:
         - name: HOTUPGRADE_OPERATOR_MEMORY_LIMIT_BYTES
           valueFrom: {resourceFieldRef: {resource: limits.memory, divisor: "1"}}
         - name: HOTUPGRADE_OPERATOR_STORE_LIMIT_BYTES
-          value: "2147483648"
+          value: "3221225472"
         - name: HOTUPGRADE_OPERATOR_PROMETHEUS_ALLOWED
           value: "*"
         - name: HOTUPGRADE_OPERATOR_ANALYSIS_WEBHOOKS_ALLOWED

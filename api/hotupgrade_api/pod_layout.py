@@ -73,7 +73,7 @@ METRICS_PORT = 9441  # default: plain /healthz and /metrics
 METRICS_PORT_NAME = "hu-metrics"  # of the agent's container; Prometheus finds agents by it
 KUBELET_CALL_PATH = "/kubelet"  # on METRICS_PORT; the calls show that the pod can be reached
 KUBELET_CALL_SECONDS = 2  # between two of them
-STORE_LIMIT_BYTES = 2 << 30  # default: the store volume's sizeLimit
+STORE_LIMIT_BYTES = 3 << 30  # the store volume's default sizeLimit: for two artifacts of 1 GiB
 
 OPERATOR_COMMON_NAME = "hotupgrade-operator"  # subject of the client certificate that agents demand
 

@@ -50,7 +50,7 @@ agent:
     httpProxy: ""  # http://HOST:PORT, for http:// URLs
     httpsProxy: ""  # for https:// URLs
     noProxy: [.svc, .cluster.local]  # servers to reach without a proxy: names, addresses, CIDRs
-  storeLimitBytes: 2147483648  # sizeLimit of the emptyDir with the artifacts; 80 % of it is used
+  storeLimitBytes: 3221225472  # sizeLimit of the emptyDir with the artifacts; 80 % of it is used
 
 analysis:
   prometheus:

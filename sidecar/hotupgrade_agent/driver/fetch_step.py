@@ -12,7 +12,7 @@ from hotupgrade_agent.driver.pod_upgrade import PodUpgrade, monotonic
 from hotupgrade_agent.fetch.outbound import Outbound
 from hotupgrade_agent.fetch.retry import AGENT_RETRIES
 from hotupgrade_agent.fetch.size_limit import NoRoom
-from hotupgrade_agent.launcher.client import serving_revision
+from hotupgrade_agent.launcher.client import running_revisions, serving_revision
 from hotupgrade_agent.probe.health_checker import HealthChecker
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade import events
@@ -63,7 +63,7 @@ class FetchStep:
         program = await self.configuration.known_program(journal)
         if program is None and command.artifact is not None:
             needed = {serving_revision(status), journal.progress.previous_revision}
-            program = await self._stage(command.artifact, needed)
+            program = await self._stage(command.artifact, needed | running_revisions(status))
         if program is not None:
             record = RevisionRecord(
                 revision=command.revision,

@@ -8,7 +8,12 @@ import msgspec
 from hotupgrade_agent.driver.configuration_step import ConfigurationStep
 from hotupgrade_agent.driver.pod_upgrade import PodUpgrade, monotonic
 from hotupgrade_agent.launcher import commands
-from hotupgrade_agent.launcher.client import Launcher, LauncherRefused, LauncherUnreachable
+from hotupgrade_agent.launcher.client import (
+    Launcher,
+    LauncherRefused,
+    LauncherUnreachable,
+    running_revisions,
+)
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.stored_settings import is_lost
 from hotupgrade_agent.upgrade import events, stop_first
@@ -131,7 +136,7 @@ class ProcessSteps:
             raise Failed(FailureReason.PROCESS_EXITED, refusal)
         if command.stop_first is not None:
             await self.end_other(status, command.id)
-        self.prune({command.revision, previous})
+        self.prune({command.revision, previous, *running_revisions(status)})
         return Fact.COMMITTED
 
     async def roll_back(self, journal: Journal) -> Event:
@@ -140,7 +145,7 @@ class ProcessSteps:
         status, refusal = await self.end(commands.rollback(journal))
         rollback_ms = status.upgrade.rollback_ms if status.upgrade and not refusal else 0.0
         self.store.commit(previous)
-        self.prune({previous})
+        self.prune({previous, *running_revisions(status)})
         cause = conflict(journal.progress, status, shares_memory=journal.launcher is None)
         return events.RolledBack(rollback_ms, cause)
 

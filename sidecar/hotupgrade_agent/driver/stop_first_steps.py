@@ -10,7 +10,12 @@ from hotupgrade_agent.driver.init_steps import InitSteps
 from hotupgrade_agent.driver.pod_upgrade import PodUpgrade, monotonic
 from hotupgrade_agent.driver.process_steps import ProcessSteps
 from hotupgrade_agent.launcher import commands
-from hotupgrade_agent.launcher.client import Launcher, LauncherRefused, LauncherUnreachable
+from hotupgrade_agent.launcher.client import (
+    Launcher,
+    LauncherRefused,
+    LauncherUnreachable,
+    running_revisions,
+)
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade import events, start_times, stop_first
 from hotupgrade_agent.upgrade.early_release import seconds_until_release
@@ -207,7 +212,8 @@ class StopFirstSteps:
             await self._process.end_other(status, own)
         elif event is not Fact.KEEP_PROBING:
             self._store.commit(kept.revision)
-            self._process.prune({kept.revision, journal.progress.previous_revision})
+            needed = {kept.revision, journal.progress.previous_revision}
+            self._process.prune(needed | running_revisions(status))
         return event
 
     async def _wait(

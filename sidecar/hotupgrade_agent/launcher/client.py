@@ -17,7 +17,7 @@ from hotupgrade_api.launcher_commands import (
     WaitCommand,
 )
 from hotupgrade_api.launcher_messages import LauncherErrorCode
-from hotupgrade_api.launcher_status import LauncherStatus
+from hotupgrade_api.launcher_status import LauncherStatus, ProcessState
 from hotupgrade_api.twin import Launchers
 
 ANSWER_SECONDS = 30.0
@@ -102,3 +102,8 @@ class LauncherClient(Launcher):
 
 def serving_revision(status: LauncherStatus) -> str:
     return status.revision or IMAGE_REVISION
+
+
+def running_revisions(status: LauncherStatus) -> set[str]:
+    """Their files are needed: also a process that drains may start its program again."""
+    return {each.revision for each in status.generations if each.state is not ProcessState.EXITED}

@@ -12,8 +12,10 @@ from hotupgrade_agent.install import install
 from hotupgrade_agent.store import KEPT_REVISIONS, Store
 from hotupgrade_agent.upgrade.journal import begun
 from hotupgrade_api.agent_messages import UpgradeCommand
+from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.image_copy import IMAGES
 from hotupgrade_api.launcher_commands import Program
+from hotupgrade_api.pod_layout import STORE_LIMIT_BYTES
 from hotupgrade_api.store_records import (
     BLOBS,
     CURRENT,
@@ -59,6 +61,10 @@ def test_what_is_needed_is_kept_whatever_its_age(
         stage(store, number)
     store.prune(keep, newest)
     assert kept(store) == ({f"r{number}" for number in left}, left)
+
+
+def test_default_store_has_room_for_two_artifacts_of_the_default_limit(tmp_path: Path) -> None:
+    assert Store(tmp_path, STORE_LIMIT_BYTES).room_of_new_pod() > 2 * Artifact().size_limit_bytes
 
 
 LEFT = [

@@ -2,6 +2,7 @@
 
 import hashlib
 import json
+import socket
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -99,6 +100,29 @@ def test_store_makes_room_for_the_next_by_dropping_what_was_rejected(tmp_path: P
         pod.upgrade("huge", f"{artifacts.url}/huge", huge)
         assert pod.finished("u-huge")["reason"] == "StoreFull", "a new pod has no room either"
         assert pod.status()["committedRevision"] == revision(good)
+
+
+def test_process_that_drains_keeps_its_file_until_it_ends(tmp_path: Path) -> None:
+    files = {f"r{n}": padded(tmp_path / f"r{n}", go_server("v2"), str(n)) for n in range(5)}
+    handoff = {"readyTimeoutSeconds": 30, "rollbackWindowSeconds": 0, "lameDuckSeconds": 600}
+    (tmp_path / "pod").mkdir()
+    with Artifacts(files) as artifacts, running(tmp_path / "pod") as pod:
+
+        def release(name: str) -> None:
+            pod.upgrade(name, f"{artifacts.url}/{name}", files[name], handoff=handoff)
+            assert pod.finished(f"u-{name}")["state"] == "committed"
+
+        release("r0")
+        file = pod.store / "blobs" / artifact("", files["r0"])["sha256"] / "program"
+        port = int(pod.command[1].rpartition(":")[2])
+        with socket.create_connection(("127.0.0.1", port)) as kept:
+            kept.sendall(b"GET / HTTP/1.1\r\nHost: a\r\n")  # the request stays open
+            for name in ("r1", "r2", "r3"):
+                release(name)
+            assert file.exists()
+        until("it has ended", lambda: "draining" not in pod.launcher.states())
+        release("r4")
+        assert not file.exists()
 
 
 PADDING = 4 << 20

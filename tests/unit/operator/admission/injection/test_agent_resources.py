@@ -19,7 +19,7 @@ from tests.worlds.admitted_pods import Pod, pod, record, what
 ONE = {"cpu": "1", "memory": "1Gi"}
 REQUESTS = {"cpu": "20m", "memory": "40Mi"}
 LIMITS = {"cpu": "200m", "memory": "96Mi"}
-STORE = str((2 << 30) + (64 << 20))
+STORE = str((3 << 30) + (64 << 20))
 
 
 def spec(of_app: Pod, of_pod: Pod | None = None) -> Pod:
