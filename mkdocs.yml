@@ -45,6 +45,7 @@ nav:
   - FAQ: faq.md
 - Advanced:
   - Named versions: artifacts.md
+  - When a file's server fails: sources.md
   - Activation and Signal: programs.md
   - Hosts and Windows: hosts.md
 - Reference:

@@ -11,12 +11,19 @@
     POST /v1/reach     ReachRequest     -> 200 ReachAnswer (can the pod fetch the artifact?)
     PUT  /v1/trust     TrustUpdate      -> 200 (the operator's rotated CA bundle, PEM)
     PUT  /v1/owner     OwnerUpdate      -> 200 AgentStatus (the HotUpgrade was recreated)
+    PUT  /v1/check     CheckRequest     -> 200; the result follows in AgentStatus.checks
+    GET  /v1/file?name=F&offset=N       -> 200 a part of a file, see sources.py
     errors                              -> AgentError with the status code of its code
 
 A watch is answered like a status request that waits. With `skip=A,B`, it also waits while the
 upgrade is in one of these states. Its body is one byte that the operator holds back: when that
 arrives, the agent answers 204 at once. So a command can follow on the same connection at any time.
 After another answer, the byte is due within 10 s.
+
+A pod that waits for its first version answers only /v1/status, /v1/check, and these two:
+
+    PUT  /v1/source    SourceUpdate     -> 200 (fetch it from there instead)
+    PUT  /v1/file?name=F&offset=N       -> 200; the body is a part of a file
 
 The agent authenticates with AgentStatus.token: a ServiceAccount token of its pod for the audience
 hotupgrade.io/agent. The operator's TokenReview must return the UID of the pod.
@@ -37,6 +44,7 @@ from hotupgrade_api.launcher_status import Base, LauncherStatus
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.restart import Configuration, ObjectChanges
 from hotupgrade_api.scalars import Bytes, Percent, Seconds, UnixSeconds
+from hotupgrade_api.sources import MOST_FILES, FileName
 from hotupgrade_api.stop_first import Permit, ServicePorts, StopFirst, StopProgress
 from hotupgrade_api.twin import Launchers, Role
 from hotupgrade_api.wire import Wire
@@ -165,6 +173,48 @@ class ReachAnswer(Wire, frozen=True, kw_only=True):
     error: Text = ""  # empty: connected, or the artifact is already staged
 
 
+class CheckRequest(Wire, frozen=True, kw_only=True):
+    """Fetch the artifact's files and verify them, without keeping them. The same ID again has no
+    effect."""
+
+    pod_uid: str
+    id: LabelValue
+    artifact: Artifact
+
+
+class FetchFailure(Wire, frozen=True, kw_only=True):
+    reason: FailureReason
+    message: Text = ""
+
+
+class SourceCheck(Wire, frozen=True, kw_only=True):
+    id: LabelValue
+    has_ended: bool = False
+    failure: FetchFailure | None = None
+
+
+MOST_CHECKS = 4
+
+
+class SourceUpdate(Wire, frozen=True, kw_only=True):
+    """Another source for the revision that the pod waits for."""
+
+    pod_uid: str
+    source: LabelValue  # its ID
+    artifact: Artifact
+
+
+class BootWait(Wire, frozen=True, kw_only=True):
+    """The pod has not got its first version yet."""
+
+    revision: LabelValue
+    source: LabelValue  # the ID of the one that it tries
+    failure: FetchFailure | None = None  # of its last try
+    needs: Annotated[list[FileName], msgspec.Meta(max_length=2)] = []  # it takes them in this order
+    received: Bytes = 0  # of the first
+    refusals: Annotated[int, msgspec.Meta(ge=0)] = 0  # deliveries that did not help
+
+
 class TrustUpdate(Wire, frozen=True, kw_only=True):
     pod_uid: str
     ca_bundle: str  # PEM
@@ -250,6 +300,10 @@ class AgentStatus(Wire, frozen=True, kw_only=True):
     stops_first: bool = False
     objects: ObjectChanges | None = None  # None: it watches no ConfigMap or Secret
     launchers: Launchers | None = None  # None: the pod has no twin
+    # The last ones. None: an agent of 0.4.0, which checks no source.
+    checks: Annotated[list[SourceCheck], msgspec.Meta(max_length=MOST_CHECKS)] | None = None
+    files: Annotated[list[FileName], msgspec.Meta(max_length=MOST_FILES)] = []  # it passes them on
+    boot: BootWait | None = None  # if it is set, no launcher runs yet
     v: int = 1
 
 

@@ -10,6 +10,7 @@ from hotupgrade_api.launcher_status import Base
 from hotupgrade_api.notifications import UnsentMessage
 from hotupgrade_api.pod_connections import PodConnections
 from hotupgrade_api.restart import Restart
+from hotupgrade_api.source_status import SourceStatus
 from hotupgrade_api.stop_first import GapStatus, StartedVersion
 from hotupgrade_api.upgrade_record import FailureLog, UpgradeRecord
 from hotupgrade_api.wire import Wire
@@ -177,6 +178,9 @@ class RememberedStatus(Wire, frozen=True, kw_only=True):
     identity_sign: str = ""
     """With overlap Auto: where the app was seen to connect, if that forbids a second process."""
     injection: InjectionStatus = InjectionStatus()
+    sources: list[SourceStatus] = []
+    """The sources that are in doubt: that of the spec, if its digest is known under another URL or
+    name, and those that a new pod could not use."""
     started: StartedVersion = StartedVersion()
     data_revision: str = ""
     """The named version that may have changed the app's data. While there is one, a pod is created

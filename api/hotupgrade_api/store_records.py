@@ -11,6 +11,8 @@ current -> revisions/<revision>.json    the committed revision. `image` has no r
                                         new
 boot.pending                            empty. Boot has left its fetch to the agent, and the
                                         launcher does not start while the file exists
+boot.failed                             a FetchFailure. Boot has ended with it, and waits in its
+                                        next run
 revisions/<revision>.values             the values of ConfigMaps and Secrets that it started with
 objects.json                            the versions of the watched objects at the last restart
 others.json                             those of other containers' objects at the pod's start

@@ -1,13 +1,16 @@
 """`hotupgrade-agent boot`: the init container. Stages the launcher and what a new pod runs."""
 
-import asyncio
 import logging
+from collections.abc import Callable
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, suppress
+from functools import partial
+from typing import TYPE_CHECKING
 
-from hotupgrade_agent.fetch.retry import BOOT_RETRIES, RetryPolicy
+from hotupgrade_agent.fetch.retry import BOOT_RETRIES, FIRST_RETRIES, RetryPolicy
 from hotupgrade_agent.install import RESTORED, install, programs, report
 from hotupgrade_agent.settings import Settings
 from hotupgrade_agent.store import Store
-from hotupgrade_agent.upgrade.failure import Failed
+from hotupgrade_agent.upgrade.failure import Failed, as_fetch_failure, cannot_boot
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.artifact import IMAGE_REVISION, Artifact
 from hotupgrade_api.boot_config import BootConfig
@@ -15,70 +18,111 @@ from hotupgrade_api.plain_text import plain
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.store_records import RevisionRecord
 
+if TYPE_CHECKING:
+    from hotupgrade_agent.fetch.waiting_boot import WaitingBoot
+
 log = logging.getLogger("hotupgrade.boot")
 
-PENDING_PAUSE_SECONDS = 5.0  # between two rounds of BOOT_RETRIES; the app waits meanwhile
+# Answers the operator until the block ends.
+Listen = Callable[[Store, "WaitingBoot"], AbstractAsyncContextManager[None]]
 
 
 class BootFailed(Exception):
-    """The pod cannot start yet. The kubelet restarts the container, with back-off."""
+    """The pod cannot start yet. The kubelet restarts the container, at once for the first time."""
 
 
-async def boot(settings: Settings) -> None:
+async def boot(settings: Settings, listen: Listen | None) -> None:
     """Runs again when the kubelet recreates the pod's sandbox, such as after a restart of the node:
-    then it keeps the committed revision. Raises BootFailed if the artifact cannot be fetched,
-    unless onFetchFailure is BootImage, or the agent may still reach it through a mesh's proxy."""
+    then it keeps the committed revision. `listen` is None if no operator could trust this process.
+
+    Raises BootFailed if the artifact cannot be fetched, unless onFetchFailure is BootImage, or the
+    agent may still reach it through a mesh's proxy. That puts the reason into the pod's status,
+    where the operator finds it without a connection. The next run waits until it has the version.
+    """
     store = Store(settings.store, settings.store_limit_bytes, settings.app_volumes)
     try:
         for name in programs(settings.install_probe):
             install(store.root, name)
     except OSError as unwritten:
         raise BootFailed(f"cannot boot: {unwritten}") from unwritten
-    if failure := await _stage_first(store, settings):
-        wanted, error = failure
+    wanted = _unstaged(store, settings)
+    if wanted and listen and store.boot_failure():
+        await _wait_for(wanted, store, settings, listen)
+    elif wanted and wanted.artifact:
         # Imported here: the agent needs no other part of the spec.
         from hotupgrade_api.spec import OnFetchFailure  # noqa: PLC0415
 
-        why = _why(wanted, error)
-        if wanted.on_fetch_failure == OnFetchFailure.BOOT_IMAGE:
-            log.error("%s", why)
-        elif settings.late_proxy and _is_of_network(wanted, error):
-            store.set_boot_pending(True)
-            log.warning("%s; the agent tries again through the mesh's proxy", why)
-            return
-        else:
-            report(settings.termination_log, plain(why))
-            raise BootFailed(why) from error
+        boots_image = wanted.on_fetch_failure == OnFetchFailure.BOOT_IMAGE
+        retries = FIRST_RETRIES if listen or boots_image else BOOT_RETRIES
+        try:
+            await _commit(store, settings, wanted, wanted.artifact, retries)
+        except Failed as error:
+            if not boots_image:
+                return _hand_over(wanted, error, store, settings)
+            log.error("%s", cannot_boot(wanted, error))
     store.set_boot_pending(False)
     log.info("boots revision %s", store.current())
+    return None
 
 
-async def finish_boot(store: Store, settings: Settings) -> None:
+async def finish_boot(store: Store, settings: Settings, listen: Listen | None) -> None:
     """In the agent: returns when the fetch that boot has left to it is done, if there is one."""
     # A kubelet that ends between the container's start and its hook never runs the hook.
     for name in programs(settings.install_probe) if settings.boot_is_hook else ():
         if not (store.root / name).exists():
             install(store.root, name)
-    while store.is_boot_pending():
-        if failure := await _stage_first(store, settings):
-            log.error("%s", _why(*failure))
-            await asyncio.sleep(PENDING_PAUSE_SECONDS)
-        else:
-            store.set_boot_pending(False)
+    if store.is_boot_pending():
+        if wanted := _unstaged(store, settings):
+            await _wait_for(wanted, store, settings, listen)
+        store.set_boot_pending(False)
 
 
-async def _stage_first(store: Store, settings: Settings) -> tuple[BootConfig, Failed] | None:
-    """Commits what the app is to start with. Returns what could not be staged, and why."""
+def _hand_over(wanted: BootConfig, error: Failed, store: Store, settings: Settings) -> None:
+    """Leaves the fetch to the agent, or raises BootFailed to leave it to the next run. Only the
+    node can pull an image again."""
+    why, source = cannot_boot(wanted, error), wanted.artifact and wanted.artifact.source
+    is_file = not (source and source.oci)
+    if is_file and settings.late_proxy and error.reason is FailureReason.FETCH_FAILED:
+        store.set_boot_pending(True)
+        log.warning("%s; the agent tries again through the mesh's proxy", why)
+        return
+    if is_file:
+        with suppress(OSError):  # the store may be full
+            store.write_boot_failure(as_fetch_failure(error))
+    report(settings.termination_log, plain(why))
+    raise BootFailed(why) from error
+
+
+async def _wait_for(
+    wanted: BootConfig, store: Store, settings: Settings, listen: Listen | None
+) -> None:
+    # Imported here: most pods never wait.
+    from hotupgrade_agent.fetch.waiting_boot import WaitingBoot  # noqa: PLC0415
+
+    waiting = WaitingBoot(store, wanted, partial(_commit, store, settings), store.boot_failure())
+    async with AsyncExitStack() as stack:
+        try:
+            if listen:
+                await stack.enter_async_context(listen(store, waiting))
+        except (OSError, ValueError) as error:  # the source may still work
+            log.error("cannot listen for the operator: %s", error)
+        await waiting.run()
+
+
+def _unstaged(store: Store, settings: Settings) -> BootConfig | None:
+    """What the app is to start with, if that has to be fetched."""
     wanted = _first(settings) if store.committed() is None else lost_revision(store, settings.boot)
-    if wanted is None or wanted.artifact is None:
-        return None
-    try:
-        await stage_revision(wanted, wanted.artifact, store, settings, BOOT_RETRIES)
-    except Failed as error:
-        return wanted, error
+    return wanted if wanted and wanted.artifact else None
+
+
+async def _commit(
+    store: Store, settings: Settings, wanted: BootConfig, artifact: Artifact, retries: RetryPolicy
+) -> None:
+    """Raises Failed."""
+    await stage_revision(wanted, artifact, store, settings, retries)
     store.commit(wanted.revision)
     store.remove_copies()
-    return None
+    store.write_boot_failure(None)
 
 
 def _first(settings: Settings) -> BootConfig:
@@ -94,16 +138,6 @@ def _first(settings: Settings) -> BootConfig:
         report(settings.termination_log, RESTORED)
         raise BootFailed(RESTORED)
     return last
-
-
-def _why(wanted: BootConfig, error: Failed) -> str:
-    return f"cannot boot version {wanted.version or wanted.revision}: {error.reason}: {error}"
-
-
-def _is_of_network(wanted: BootConfig, error: Failed) -> bool:
-    """The node pulls an image."""
-    source = wanted.artifact and wanted.artifact.source
-    return error.reason is FailureReason.FETCH_FAILED and not (source and source.oci)
 
 
 def lost_revision(store: Store, boot: BootConfig) -> BootConfig | None:

@@ -54,6 +54,13 @@ class Settings:
     default_health: HealthDefault
     running_version: BootConfig | None = None  # the named version that may have changed the data
 
+    def token(self) -> str:
+        """Empty if it is missing. The kubelet renews it."""
+        try:
+            return self.token_file.read_text()
+        except OSError:
+            return ""
+
     @classmethod
     def from_environment(cls, env: Mapping[str, str] = os.environ) -> "Settings":
         """Raises SettingsError naming the variable."""

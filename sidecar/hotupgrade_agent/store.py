@@ -21,6 +21,7 @@ from hotupgrade_agent.install import prepare_for_images, usable_bytes
 from hotupgrade_agent.stored_settings import VALUES, StoredSettings
 from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_api import store_records
+from hotupgrade_api.agent_messages import FetchFailure
 from hotupgrade_api.artifact import IMAGE_REVISION, digests_of
 from hotupgrade_api.image_copy import IMAGES, LIMIT, LISTING, ImageCopy
 from hotupgrade_api.init_run import CONSENT_FILE, Consent
@@ -35,6 +36,7 @@ log = logging.getLogger("hotupgrade.agent")
 JOURNAL = "journal.json"
 TRUST = "trust.pem"
 OWNER = "owner"
+BOOT_FAILURE = "boot.failed"
 SIGNATURE = ".signature"
 PREPARED = "init.prepared"
 KEPT_REVISIONS = 3
@@ -94,10 +96,17 @@ class Store:
 
     def signature(self, sha256: str) -> bytes | None:
         """Of the file with this digest."""
-        return self._read(self.blob(sha256, SIGNATURE), bytes)
+        return self._read(self.signature_file(sha256), bytes)
+
+    def signature_file(self, sha256: str) -> Path:
+        return self.blob(sha256, SIGNATURE)
+
+    def digests(self) -> list[str]:
+        """Of the staged files."""
+        return sorted(each.name for each in (self.root / BLOBS).glob("[0-9a-f]" * 64))
 
     def write_signature(self, sha256: str, raw: bytes) -> None:
-        file = self.blob(sha256, SIGNATURE)
+        file = self.signature_file(sha256)
         file.parent.mkdir(mode=0o755, exist_ok=True)
         self._write(file, raw)
 
@@ -188,6 +197,16 @@ class Store:
             self._write(store_records.BOOT_PENDING, b"")
         else:
             (self.root / store_records.BOOT_PENDING).unlink(missing_ok=True)
+
+    def boot_failure(self) -> FetchFailure | None:
+        """Why the last run of boot has ended without the pod's first version."""
+        return self._read(BOOT_FAILURE, lambda raw: msgspec.json.decode(raw, type=FetchFailure))
+
+    def write_boot_failure(self, failure: FetchFailure | None) -> None:
+        if failure is None:
+            self._remove(BOOT_FAILURE)
+        else:
+            self._write(BOOT_FAILURE, msgspec.json.encode(failure))
 
     def prune(self, keep: set[str], newest: int = KEPT_REVISIONS) -> None:
         """Removes all revisions except these and the newest, and files without a record."""

@@ -7,8 +7,17 @@ import logging
 import signal
 import socket
 import sys
+from contextlib import AbstractAsyncContextManager
+from typing import TYPE_CHECKING
 
-from hotupgrade_agent.boot import BootFailed, boot, finish_boot, lost_revision, stage_revision
+from hotupgrade_agent.boot import (
+    BootFailed,
+    Listen,
+    boot,
+    finish_boot,
+    lost_revision,
+    stage_revision,
+)
 from hotupgrade_agent.certificate import pem_from_child
 from hotupgrade_agent.fetch.retry import AGENT_RETRIES
 from hotupgrade_agent.install import program
@@ -22,6 +31,9 @@ from hotupgrade_api import pod_layout as layout
 from hotupgrade_api import program_version
 from hotupgrade_api.plain_text import plain
 from hotupgrade_api.store_records import LAUNCHER
+
+if TYPE_CHECKING:
+    from hotupgrade_agent.fetch.waiting_boot import WaitingBoot
 
 log = logging.getLogger("hotupgrade.agent")
 
@@ -51,18 +63,37 @@ def announce_ports(settings: Settings) -> None:
         log.warning("the pod's own callers will wait in a gap: cannot write %s: %s", file, error)
 
 
-async def serve(settings: Settings, listener: socket.socket | None) -> None:
-    """Until SIGTERM or SIGINT. listener: the metrics port, if it is open already."""
-    store = Store(settings.store, settings.store_limit_bytes, settings.app_volumes)
-    await finish_boot(store, settings)  # before that, there is no launcher and nothing to report
-    _note_watched_objects(store, settings)
-    announce_ports(settings)
-    migrate(store)
+def _listen(settings: Settings) -> Listen | None:
+    """Without the pod's token, no operator would trust this process."""
+
+    def listen(store: Store, waiting: "WaitingBoot") -> AbstractAsyncContextManager[None]:
+        pem = _prepare_server(settings)
+        from hotupgrade_agent.server.boot_api import listening  # noqa: PLC0415  (needs aiohttp)
+
+        return listening(settings, store, waiting, pem)
+
+    return listen if settings.token() else None
+
+
+def _prepare_server(settings: Settings) -> bytes:
+    """Imports aiohttp. Returns a key and its certificate."""
     pem = pem_from_child(settings.pod_name[:64])
-    # Imported here: boot does not need them, and that child's memory does not come on top of them.
+    # Imported here: most boots do not need it, and that child's memory does not come on top of it.
     from hotupgrade_agent.server.aiohttp_import import import_aiohttp  # noqa: PLC0415
 
     import_aiohttp()
+    return pem
+
+
+async def serve(settings: Settings, listener: socket.socket | None) -> None:
+    """Until SIGTERM or SIGINT. listener: the metrics port, if it is open already."""
+    store = Store(settings.store, settings.store_limit_bytes, settings.app_volumes)
+    await finish_boot(store, settings, _listen(settings))  # before that, there is no launcher
+    _note_watched_objects(store, settings)
+    announce_ports(settings)
+    migrate(store)
+    pem = _prepare_server(settings)
+    # Imported here: boot does not need them.
     from hotupgrade_agent.launcher.client import LauncherClient  # noqa: PLC0415
     from hotupgrade_agent.launcher.update import update  # noqa: PLC0415
     from hotupgrade_agent.parts import connect  # noqa: PLC0415
@@ -99,6 +130,8 @@ def run(listener: socket.socket | None) -> None:
     try:
         start_logging()
         settings = Settings.from_environment()
-        asyncio.run(serve(settings, listener) if verb == "serve" else boot(settings))
+        asyncio.run(
+            serve(settings, listener) if verb == "serve" else boot(settings, _listen(settings))
+        )
     except (SettingsError, BootFailed) as error:
         sys.exit(plain(f"hotupgrade-agent: {error}"))

@@ -40,6 +40,7 @@ def pod(name: str, image: str = "app:1") -> PodObservation:
         launcher=LauncherStatus(sequence=1, mode=Mode.TRANSPARENT),
         hot_upgrade_uid="u",
         trust="t",
+        checks=[],
     )
     return PodObservation(
         name=name, uid=name, agent=agent, revision_label="image", first_image=image

@@ -6,7 +6,7 @@ import msgspec
 
 from hotupgrade_agent.upgrade import events
 from hotupgrade_agent.upgrade.refusal import is_new
-from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.agent_messages import FailureReason, FetchFailure, SourceCheck
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_operator.controller.act import agent_commands
 from hotupgrade_operator.features.analysis.templates import checked_analysis
@@ -17,6 +17,7 @@ from hotupgrade_operator.objects.records.image_container import ImageContainer
 from hotupgrade_operator.release.model.actions import (
     AddImageContainer,
     Adopt,
+    CheckSource,
     PodAction,
     Promote,
     PublishRevision,
@@ -47,6 +48,7 @@ class SimulatedAgents(StoppingAgents):
     planned: Wanted | None = None  # what the last plan was made from
     views: Views = NO_VIEWS
     templates: dict = field(default_factory=dict)  # of an analysis
+    source_failure: FetchFailure | None = None  # the result of every check
 
     @property
     def wanted(self) -> Wanted:
@@ -70,6 +72,8 @@ class SimulatedAgents(StoppingAgents):
                     ImageContainer(name, finished_at=format_time(self.now)),
                 )
                 self.put(msgspec.structs.replace(self.find(pod.name), image_containers=read))
+            case CheckSource():
+                self._set_checks(action.pod, [SourceCheck(id=action.id)])
             case Adopt():
                 self.change(action.pod, hot_upgrade_uid=self.seen.uid)
             case PushTrust():
@@ -91,6 +95,10 @@ class SimulatedAgents(StoppingAgents):
         for found in self.seen.pods:
             if self.running(found):
                 self.finish_one(found)
+            status = found.agent or found.waiting
+            if status and status.checks and not (last := status.checks[-1]).has_ended:
+                ended = SourceCheck(id=last.id, has_ended=True, failure=self.source_failure)
+                self._set_checks(found, [ended])
         self.step_stops()
 
     def finish_one(self, found: PodObservation) -> None:
@@ -111,6 +119,13 @@ class SimulatedAgents(StoppingAgents):
             self.go_on(pod, PodState.PROBING)
         else:
             self.go_on(pod, PodState.WATCHING)
+
+    def _set_checks(self, pod: PodObservation, checks: list[SourceCheck]) -> None:
+        if waiting := self.find(pod.name).waiting:
+            waiting = msgspec.structs.replace(waiting, checks=checks)
+            self.put(msgspec.structs.replace(self.find(pod.name), waiting=waiting))
+        else:
+            self.change(pod, checks=checks)
 
     def _start(self, action: StartUpgrade) -> None:
         pod = action.pod

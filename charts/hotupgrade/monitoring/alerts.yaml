@@ -73,6 +73,20 @@ groups:
         until that ends. The condition Degraded names the cause.
       runbook_url: docs/monitor.md#hotupgradeinjectionsuspended
 
+  - alert: HotUpgradeSourceUnavailable
+    expr: |
+      max by (namespace, name) (
+        hotupgrade_condition{condition="Degraded", status="True", reason="SourceUnavailable"}
+      ) == 1
+    for: 1m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.namespace }}/{{ $labels.name }}: new pods cannot fetch their version from its source"
+      description: >-
+        They start only while a running pod can pass the file on. The condition Degraded has the server's
+        answer, and says whether pods wait.
+      runbook_url: docs/monitor.md#hotupgradesourceunavailable
+
   - alert: HotUpgradeAutoscalerMisled
     expr: |
       max by (namespace, name) (hotupgrade_misled_autoscalers) > 0

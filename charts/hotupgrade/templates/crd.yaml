@@ -1485,6 +1485,36 @@ spec:
                   triedAt:
                     type: string
                     description: When the last trial began or ended. RFC 3339.
+              sources:
+                type: array
+                description: 'The sources that are in doubt: that of the spec, if its digest is known under another URL or name, and those that a new pod could not use.'
+                items:
+                  description: An agent fetches the file again, with growing pauses, until it has the right digest.
+                  type: object
+                  properties:
+                    revision:
+                      type: string
+                    source:
+                      type: string
+                      description: A digest of the artifact with its URL and its name.
+                    generation:
+                      type: integer
+                      description: 'The generation of the spec that waits for this check. 0: a new pod could not use the source.'
+                    reason:
+                      type: string
+                      description: 'Of the last failure, such as FetchFailed or DigestMismatch. Empty: none so far.'
+                    message:
+                      type: string
+                    pod:
+                      type: string
+                      description: The pod in which it failed.
+                    time:
+                      type: string
+                      description: When it last failed, or else when the check began. RFC 3339.
+                    failures:
+                      type: integer
+                  required:
+                  - revision
               started:
                 description: A version that may have changed data, and is not stable. New pods start with it.
                 type: object

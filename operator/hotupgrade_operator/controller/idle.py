@@ -65,7 +65,9 @@ class IdleTracker:
         reconciles = self._idle[key].reconciles + 1 if key in self._idle else 1
         seconds = full_reconcile_seconds(wanted, plan, len(self._idle))
         until = now + seconds * random.uniform(0.8, 1.2)  # noqa: S311  (no secret)
-        retries = plan.overdue or plan.count(Standing.WAITING, Standing.FAILED)
+        retries = (
+            plan.overdue or plan.memory.sources or plan.count(Standing.WAITING, Standing.FAILED)
+        )
         idle = not retries and all(_is_idle(pod) for pod in wanted.pods)
         self._idle[key] = _Idle(reconciles, wanted.seen, views, plan.network, idle, until)
 

@@ -33,6 +33,7 @@ from hotupgrade_operator.release.status.render import is_second, render, second_
 from hotupgrade_operator.release.wanted.find import find_wanted
 from hotupgrade_operator.release.wanted.injection import next_check_seconds
 from hotupgrade_operator.release.wanted.inspections import command_is_due
+from hotupgrade_operator.release.wanted.sources import next_poll_seconds
 from hotupgrade_operator.release.ways.missed_injection import replaceable
 from hotupgrade_operator.runtime import metrics
 from hotupgrade_operator.runtime.hot_upgrade_collector import ConditionState, HotUpgradeMetrics
@@ -138,7 +139,7 @@ class Reconciler:
         poller = self._observer.agents
         are_watched = await self._executor.execute(plan.stages, wanted, addresses, poller)
         seconds = self._next_seconds(wanted, views, plan, status, now, are_watched)
-        if (sooner := next_check_seconds(wanted)) is None:
+        if (sooner := next_check_seconds(wanted) or next_poll_seconds(wanted.seen, now)) is None:
             return seconds
         self._idle.reset(resource.key)
         return min(seconds, sooner)

@@ -5,8 +5,9 @@ from collections.abc import Iterable
 
 import msgspec
 
+from hotupgrade_api.agent_messages import FailureReason, FetchFailure
 from hotupgrade_api.http_url import without_secrets
-from hotupgrade_api.pod_layout import AGENT_CONTAINER, BOOT_AND_AGENT
+from hotupgrade_api.pod_layout import AGENT_CONTAINER, BOOT_AND_AGENT, BOOT_CONTAINER
 from hotupgrade_operator.objects.kube.pod_status import Running, Waiting
 from hotupgrade_operator.objects.records.image_container import STARTING, pull_problem
 
@@ -18,6 +19,8 @@ NO_EXEC = (
 )
 # As runc and crun say it.
 NOT_EXECUTABLE = re.compile(r"/hotupgrade/\S*launcher\b.*(permission denied|not permitted)", re.I)
+# As the agent's `cannot_boot` says it.
+NOT_FETCHED = re.compile(rf"cannot boot version .*?: ({'|'.join(FailureReason)}): (.*)", re.S)
 BACK_OFF = "CrashLoopBackOff"  # says no more than that the container has ended
 
 
@@ -50,6 +53,18 @@ def boot_problem(statuses: Iterable[InitStatus]) -> str:
     unfinished = (each for each in ours if not (each.name == AGENT_CONTAINER and each.started))
     found = ((each.name, _problem(each)) for each in unfinished)
     return next((f"{name}: {why}" for name, why in found if why), "")
+
+
+def fetch_failure(statuses: Iterable[InitStatus]) -> FetchFailure | None:
+    """Returns why boot has last ended without the pod's version, unless it has got that since."""
+    problems = (_problem(each) for each in statuses if each.name == BOOT_CONTAINER)
+    found = NOT_FETCHED.match(next(problems, ""))
+    return FetchFailure(reason=FailureReason(found[1]), message=found[2]) if found else None
+
+
+def boot_gives_up(statuses: Iterable[InitStatus]) -> bool:
+    """A boot that can wait for the operator ends only once. That of 0.4.0 ends after each try."""
+    return any(each.name == BOOT_CONTAINER and each.restart_count > 1 for each in statuses)
 
 
 def agent_problem(statuses: Iterable[InitStatus]) -> str:

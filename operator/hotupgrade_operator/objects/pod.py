@@ -9,6 +9,7 @@ from datetime import datetime
 import msgspec
 
 from hotupgrade_api import resource
+from hotupgrade_api.agent_messages import FetchFailure
 from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.pod_layout import AGENT_CONTAINER, AGENT_PORT, AGENT_PORT_NAME
 from hotupgrade_api.spec import WorkloadRef
@@ -18,6 +19,7 @@ from hotupgrade_operator.objects.boot_problem import (
     InitStatus,
     agent_problem,
     boot_problem,
+    fetch_failure,
     init_problem,
     launcher_problem,
 )
@@ -164,6 +166,16 @@ class Pod(ObjectName, frozen=True, gc=False):
     @property
     def boot_problem(self) -> str:
         return "" if self.started else boot_problem(self.status.init_container_statuses)
+
+    @property
+    def boot_failure(self) -> FetchFailure | None:
+        return None if self.started else fetch_failure(self.status.init_container_statuses)
+
+    @property
+    def late_proxy_started_at(self) -> str:
+        """Returns the time in RFC 3339, or "" unless such a proxy runs."""
+        proxies = (each for each in self.status.container_statuses if has_late_proxy([each.name]))
+        return max((each.started_at for each in proxies), default="")
 
     @property
     def injection_problem(self) -> str:

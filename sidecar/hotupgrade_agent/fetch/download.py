@@ -39,8 +39,12 @@ class DownloadError(Exception):
 class Download:
     """After an error only the rest is requested. A server without ranges sends all of it again."""
 
-    def __init__(self, url: str, partial: Path, limit: SizeLimit, outbound: Outbound) -> None:
-        self._url = url
+    def __init__(
+        self, url: str, partial: Path, limit: SizeLimit, outbound: Outbound, *, is_kept: bool = True
+    ) -> None:
+        """is_kept False: only the digest is needed. `partial` is then written only if the
+        file must be decompressed."""
+        self._url, self._is_kept = url, is_kept
         self._requests = Redirected(url, outbound)
         self.partial = partial
         self.limit = limit
@@ -82,10 +86,10 @@ class Download:
             await self._accept(response)
             size = self.file.size
             total = self.file.total
-            self.limit.check(total or size + (response.head.length or 0), is_all=bool(total))
+            self._check(total or size + (response.head.length or 0), is_all=bool(total))
             self._append(b"")  # creates the file, even if it stays empty
             while data := await _read(response):
-                self.limit.check(self.file.size + len(data))
+                self._check(self.file.size + len(data))
                 self._append(data)
         if self.file.size == size and not self.file.is_whole():
             raise DownloadError("the server sends empty parts", True)
@@ -111,10 +115,20 @@ class Download:
         self.restart()
         return DownloadError(refusal.why, is_temporary, status=status)
 
+    def _writes_all(self) -> bool:
+        return self._is_kept or bool(self.file.encoding)
+
+    def _check(self, size: int, *, is_all: bool = False) -> None:
+        if self._writes_all():
+            self.limit.check(size, is_all=is_all)
+        else:
+            self.limit.check_artifact(size)
+
     def _append(self, data: bytes) -> None:
         try:
-            with self.partial.open("ab" if self.file.size else "wb") as file:
-                file.write(data)
+            if self._writes_all():
+                with self.partial.open("ab" if self.file.size else "wb") as file:
+                    file.write(data)
         except OSError as error:
             raise DownloadError(str(error), False) from error
         self._digest.update(data)

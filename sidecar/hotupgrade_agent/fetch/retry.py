@@ -1,5 +1,6 @@
 """Pure: how often a failed fetch is tried again, and after how long."""
 
+import math
 from dataclasses import dataclass
 
 MOST_DOUBLINGS = 5
@@ -24,6 +25,7 @@ class RetryPolicy:
     total_seconds: float = 1800.0
     image_seconds: float = 0.0  # how long to wait for a container with the artifact's image
     busy_seconds: float = 0.0  # for so long, a busy server's answers use up no try
+    fruitless_seconds: float = math.inf  # no try begins so long after the last progress
 
     def pause(self, tries: Tries, elapsed: float, asked: float, jitter: float) -> float | None:
         """Seconds until the next try; None if there is none.
@@ -40,11 +42,14 @@ class RetryPolicy:
         seconds = asked + back_off * (1 + jitter) / 2
         asks_too_much = asked > max(self.busy_seconds - tries.seconds, back_off)
         is_last = used >= self.tries or asks_too_much or elapsed + seconds >= self.total_seconds
-        return None if is_last else seconds
+        return None if is_last or tries.seconds >= self.fruitless_seconds else seconds
 
 
 # The first failed pod rolls the revision back everywhere: a source may be down for a minute.
 AGENT_RETRIES = RetryPolicy(tries=7, image_seconds=600.0, busy_seconds=300.0)
-# The kubelet restarts boot, with its own back-off, and shows the reason. The container with the
-# image has ended before.
+# A pipeline waits for the result, and the operator repeats a check that has failed.
+CHECK_RETRIES = RetryPolicy(tries=6, busy_seconds=60.0, fruitless_seconds=60.0)
+# For a new pod that has another way to start: from a running pod's file, or with its image.
+FIRST_RETRIES = RetryPolicy(tries=3, fruitless_seconds=5.0)
+# For one that depends on its source. The container with the image has ended before.
 BOOT_RETRIES = RetryPolicy(tries=3, busy_seconds=180.0)

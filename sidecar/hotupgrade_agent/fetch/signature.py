@@ -2,6 +2,7 @@
 digest. The signature is a file beside it."""
 
 import asyncio
+import os
 
 from hotupgrade_agent.fetch import cosign
 from hotupgrade_agent.fetch.download import Download, DownloadError
@@ -15,9 +16,9 @@ from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.revision import revision_of
+from hotupgrade_api.sources import MOST_SIGNATURE_BYTES
 
 SUFFIXES = (".sigstore.json", ".sig")  # as in cosign's documentation
-MOST_BYTES = 1 << 20
 MISSING = (403, 404, 410)  # S3 answers 403 if the client may not list the bucket
 
 
@@ -29,9 +30,15 @@ def was_checked(artifact: Artifact, store: Store) -> bool:
 
 
 async def check_signature(
-    artifact: Artifact, location: Location, sha256: str, store: Store, retries: RetryPolicy
+    artifact: Artifact,
+    location: Location,
+    sha256: str,
+    store: Store,
+    retries: RetryPolicy,
+    *,
+    anew: bool = False,
 ) -> None:
-    """sha256: of the file. Raises Failed and OSError."""
+    """sha256: of the file. anew: a stored signature does not count. Raises Failed and OSError."""
     if artifact.signature is None:
         return
     key, secret = artifact.signature.cosign.key, artifact.secret_ref
@@ -48,7 +55,8 @@ async def check_signature(
         problem = await asyncio.to_thread(cosign.problem_of, check)
         return problem and f"{shown}, key {key}: {problem}"
 
-    if (kept := store.signature(sha256)) and not await problem_of(kept, "the stored signature"):
+    kept = None if anew else store.signature(sha256)
+    if kept and not await problem_of(kept, "the stored signature"):
         return
     where, raw = await _signature_file(location, store, retries)
     if problem := await problem_of(raw, where.shown):
@@ -62,8 +70,8 @@ async def _signature_file(
     missing, page = [], None
     for suffix in SUFFIXES:
         where = location.beside(suffix)
-        partial = store.partial("signature")
-        limit = SizeLimit(MOST_BYTES, store.room_bytes())
+        partial = store.partial(os.urandom(8).hex())  # a check may run beside an upgrade
+        limit = SizeLimit(MOST_SIGNATURE_BYTES, store.room_bytes())
         try:
             await fetch(Download(where.url, partial, limit, where.outbound), None, retries)
             return where, partial.read_bytes()

@@ -2,7 +2,6 @@
 
 import asyncio
 import socket
-import ssl
 from contextlib import suppress
 
 from aiohttp import web
@@ -13,37 +12,36 @@ from hotupgrade_agent.fetch.connectivity import HostCheck
 from hotupgrade_agent.fetch.outbound import Outbound
 from hotupgrade_agent.launcher.client import Launcher, LauncherUnreachable
 from hotupgrade_agent.server.kubelet_calls import KubeletCalls
-from hotupgrade_agent.server.listener import Listener
-from hotupgrade_agent.server.messages import INVALID_HTTP, limited_body, operator_only, refusals
+from hotupgrade_agent.server.listener import OPTIONS, Listener
+from hotupgrade_agent.server.messages import limited_body
 from hotupgrade_agent.server.pod_api import PodApi
+from hotupgrade_agent.server.source_api import SourceApi
 from hotupgrade_agent.server.status_api import StatusApi
 from hotupgrade_agent.server.target import Target
 from hotupgrade_agent.server.upgrade_api import UpgradeApi
 from hotupgrade_agent.settings import Settings
-from hotupgrade_agent.store import TRUST, Store
+from hotupgrade_agent.store import Store
 from hotupgrade_agent.telemetry import metrics
 from hotupgrade_agent.upgrade.journal import serving_since
 from hotupgrade_api.bounded_server import BoundedServer
 from hotupgrade_api.launcher_status import LauncherStatus
 from hotupgrade_api.memory_budget import MemoryBudget
 from hotupgrade_api.pod_layout import KUBELET_CALL_PATH
-from hotupgrade_api.server_options import server_options
 
-MAX_BODY_BYTES = 1 << 20
 MAX_PLAIN_BODY_BYTES = 1 << 10  # it is ignored
 MOST_PLAIN_CONNECTIONS = 32  # a kubelet and some Prometheus servers
 MOST_PLAIN_BYTES = 4 << 20  # of memory, for all of them
 IDLE_SECONDS = 75.0  # without a request; Prometheus usually sends one every minute or more often
-OPTIONS = server_options(*INVALID_HTTP)
 
 
 def operator_routes(
     settings: Settings, store: Store, launcher: Launcher, upgrade: PodUpgrade, listener: Listener
 ) -> list[web.RouteDef]:
-    target = Target(settings, store)
-    status = StatusApi(settings, store, launcher, upgrade, target, listener)
+    target, outbound = Target(settings, store), Outbound.of(settings)
+    sources = SourceApi(store, target, outbound)
+    status = StatusApi(settings, store, launcher, upgrade, target, listener, sources)
     commands = UpgradeApi(target, store, launcher, upgrade, status)
-    pod = PodApi(settings, store, target, listener, status, HostCheck(store, Outbound.of(settings)))
+    pod = PodApi(settings, store, target, listener, status, HostCheck(store, outbound))
     return [
         web.get("/v1/status", status.get),
         web.post("/v1/watch", status.watch),
@@ -55,6 +53,8 @@ def operator_routes(
         web.post("/v1/reach", pod.reach),
         web.put("/v1/trust", pod.trust),
         web.put("/v1/owner", pod.own),
+        web.put("/v1/check", sources.begin_check),
+        web.get("/v1/file", sources.read_file),
     ]
 
 
@@ -73,17 +73,12 @@ class Server:
         self._launcher = launcher
         self._upgrade = upgrade
         self._one_scrape = asyncio.Lock()  # commands need the launcher's other connections
-        app = web.Application(
-            client_max_size=MAX_BODY_BYTES, middlewares=[operator_only, limited_body, refusals]
-        )
-        self._api = web.AppRunner(app, **OPTIONS)
-        self._listener = Listener(self._api, settings.bind_address, settings.agent_port, pem)
-        app.add_routes(operator_routes(settings, store, launcher, upgrade, self._listener))
+        self._listener = Listener(settings, pem)
+        self._routes = operator_routes(settings, store, launcher, upgrade, self._listener)
 
     async def start(self, listener: socket.socket | None) -> None:
         """listener: the plain port, if it is open already."""
-        await self._api.setup()
-        await self._trust_operator()
+        await self._listener.start(self._routes, self._store)
         plain = web.Application(client_max_size=MAX_PLAIN_BODY_BYTES, middlewares=[limited_body])
         plain.add_routes([web.get("/healthz", _healthz), web.get("/metrics", self._metrics)])
         calls = KubeletCalls(self._settings.socket.parent)
@@ -101,16 +96,6 @@ class Server:
             await server.start(self._settings.bind_address, self._settings.metrics_port)
         else:
             server.serve(listener)
-
-    async def _trust_operator(self) -> None:
-        """Uses the CA bundle of the operator's last update, or else that of the injection."""
-        if updated := self._store.trust():
-            try:
-                await self._listener.trust(updated)
-                return
-            except (ssl.SSLError, ValueError) as error:
-                self._store.set_aside(TRUST, error)
-        await self._listener.trust(self._settings.ca_bundle)
 
     async def _metrics(self, _: web.Request) -> web.Response:
         launcher: LauncherStatus | None = None

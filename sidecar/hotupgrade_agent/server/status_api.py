@@ -10,9 +10,11 @@ from aiohttp import web
 
 from hotupgrade_agent import watched_objects
 from hotupgrade_agent.driver.pod_upgrade import PodUpgrade
+from hotupgrade_agent.fetch import shared_files
 from hotupgrade_agent.launcher.client import Launcher, LauncherUnreachable, serving_revision
 from hotupgrade_agent.server import messages
 from hotupgrade_agent.server.listener import Listener
+from hotupgrade_agent.server.source_api import SourceApi
 from hotupgrade_agent.server.target import Target
 from hotupgrade_agent.settings import Settings
 from hotupgrade_agent.store import Store
@@ -36,6 +38,7 @@ class StatusApi:
     upgrade: PodUpgrade
     target: Target
     listener: Listener
+    sources: SourceApi
 
     async def get(self, request: web.Request) -> web.Response:
         """With `wait`: once the sequence is greater than `after`, or after so many seconds."""
@@ -95,10 +98,6 @@ class StatusApi:
             launcher, reason = await self._ask_launcher()
             if journal is self.upgrade.journal:
                 break
-        try:
-            token = self.settings.token_file.read_text()
-        except OSError:
-            token = ""
         serving = None if journal and journal.in_gap else launcher
         recovers = journal and journal.failure and journal.progress.state not in FINAL
         return AgentStatus(
@@ -118,7 +117,7 @@ class StatusApi:
             waits_for=self.upgrade.waits_for,
             clock=clock.unix_seconds(),
             launcher=launcher,
-            token=token,
+            token=self.settings.token(),
             hot_upgrade_uid=self.target.hot_upgrade_uid,
             trust=trust_digest(self.listener.ca_bundle),
             store_room_bytes=self.store.room_bytes(),
@@ -128,6 +127,8 @@ class StatusApi:
             stops_first=True,
             objects=self._objects(),
             launchers=self.launcher.launchers,
+            checks=self.sources.checks(),
+            files=shared_files.held(self.store),
         )
 
     def _objects(self) -> ObjectChanges | None:

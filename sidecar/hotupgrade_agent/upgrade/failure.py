@@ -2,8 +2,9 @@
 
 import errno
 
-from hotupgrade_api.agent_messages import FailureReason, Progress
+from hotupgrade_api.agent_messages import FailureReason, FetchFailure, Progress
 from hotupgrade_api.artifact import ARCHIVES, Artifact
+from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.launcher_status import Base, LauncherStatus
 from hotupgrade_api.pod_state import PodState
 
@@ -28,6 +29,15 @@ class Failed(Exception):
 def as_message(text: str) -> str:
     """It may quote a server's bytes, which need not be valid text."""
     return text[:MOST_MESSAGE_CHARACTERS].encode(errors="replace").decode()
+
+
+def as_fetch_failure(error: Failed) -> FetchFailure:
+    return FetchFailure(reason=error.reason, message=as_message(str(error)))
+
+
+def cannot_boot(wanted: BootConfig, error: Failed) -> str:
+    """The operator's objects/boot_problem.py reads this text."""
+    return f"cannot boot version {wanted.version or wanted.revision}: {error.reason}: {error}"
 
 
 def unexpected(state: PodState, error: Exception) -> Failed | None:

@@ -1,8 +1,9 @@
 """Runs the real agent in a container of the model: its boot, its driver and its HTTP handlers."""
 
 import asyncio
-from contextlib import suppress
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
+from functools import partial
 from types import SimpleNamespace
 
 import msgspec
@@ -13,6 +14,7 @@ from hotupgrade_agent.launcher.client import LauncherClient, LauncherUnreachable
 from hotupgrade_agent.main import lacks_named_version
 from hotupgrade_agent.parts import connect
 from hotupgrade_agent.probe.probe import ProbeResult
+from hotupgrade_agent.server.boot_api import BootApi
 from hotupgrade_agent.server.server import operator_routes
 from hotupgrade_agent.settings import Settings
 from hotupgrade_agent.store import Store
@@ -36,7 +38,7 @@ COMMAND_SECONDS = 0.001  # to a launcher
 async def boot(container):
     await container.sandbox.world.timing.wait(Delay.TOOL)
     try:
-        await real_boot.boot(_settings(container))
+        await real_boot.boot(_settings(container), partial(_listening, container))
     except real_boot.BootFailed as failed:
         container.end(1, str(failed))
 
@@ -52,11 +54,23 @@ async def serve(container):
     parts = connect(settings, store, [Socket(sandbox, each) for each in roles], Probe(sandbox))
     listener = SimpleNamespace(ca_bundle=settings.ca_bundle)  # the model has no TLS
     routes = operator_routes(settings, store, parts.reported, parts.upgrade, listener)
-    handlers = {each.path: each.handler for each in routes}
-    servers, address = asyncio.get_running_loop().servers, (sandbox.address, settings.agent_port)
+    _serve_routes(container, routes)
+    await parts.driver.run()
+
+
+@asynccontextmanager
+async def _listening(container, store, waiting):
+    """The port and its connections end with the container."""
+    await container.sandbox.world.timing.wait(Delay.AGENT_START)
+    _serve_routes(container, BootApi(_settings(container), store, waiting).routes())
+    yield
+
+
+def _serve_routes(container, routes):
+    handlers, servers = {e.path: e.handler for e in routes}, asyncio.get_running_loop().servers
+    address = (container.sandbox.address, _settings(container).agent_port)
     servers[address] = lambda protocol: Connection(container, handlers, protocol)
     container.at_end.callback(servers.pop, address)
-    await parts.driver.run()
 
 
 class Socket(LauncherClient):

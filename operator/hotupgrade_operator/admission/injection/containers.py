@@ -79,7 +79,12 @@ def with_boot_apart(agent: Object) -> list[Object]:
     env = [each for each in agent["env"] if each["name"] != layout.ENV_BOOT_IS_HOOK]
     agent = {key: value for key, value in agent.items() if key != "lifecycle"} | {"env": env}
     shared = ("image", "imagePullPolicy", "securityContext", "resources")
-    of_boot = (layout.STORE_VOLUME, layout.NO_TOKEN_VOLUME, layout.SECRET_VOLUME)
+    of_boot = (
+        layout.STORE_VOLUME,
+        layout.NO_TOKEN_VOLUME,
+        layout.SECRET_VOLUME,
+        layout.TOKEN_VOLUME,
+    )
     boot = {key: agent[key] for key in shared if key in agent} | {
         "name": layout.BOOT_CONTAINER,
         "command": [*BOOT],
@@ -175,6 +180,8 @@ def _common(spec: Object, injection: Injection, allocation: Allocation) -> Objec
             # Hides the pod's own service account token: it belongs to the app.
             {"name": layout.NO_TOKEN_VOLUME, "mountPath": layout.API_TOKEN_DIR, "readOnly": True},
             *secret_mounts(mounted_secrets(injection.spec, injection.boot)),
+            # Boot shows it to the operator while it waits for the version.
+            {"name": layout.TOKEN_VOLUME, "mountPath": layout.TOKEN_DIR, "readOnly": True},
         ],
     }
 
@@ -227,7 +234,6 @@ def _agent(
             *common["volumeMounts"],
             {**STORE_MEMORY},
             {"name": layout.SOCKET_VOLUME, "mountPath": layout.SOCKET_DIR},
-            {"name": layout.TOKEN_VOLUME, "mountPath": layout.TOKEN_DIR, "readOnly": True},
         ],
     }
 

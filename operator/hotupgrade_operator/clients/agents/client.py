@@ -3,7 +3,9 @@ types, and accepted only with a token of its pod."""
 
 import asyncio
 import ssl
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
+from contextlib import asynccontextmanager
+from dataclasses import dataclass
 from typing import TypeVar
 
 import msgspec
@@ -11,9 +13,11 @@ import msgspec
 from hotupgrade_api.agent_messages import (
     AgentError,
     AgentStatus,
+    CheckRequest,
     OwnerUpdate,
     ReachAnswer,
     ReachRequest,
+    SourceUpdate,
     TargetedCommand,
     TrustUpdate,
     WeightRequest,
@@ -22,8 +26,8 @@ from hotupgrade_api.http_url import without_secrets
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_operator.clients.agents.answer import AgentIdentity, TokenReviews, read_status
-from hotupgrade_operator.clients.agents.connection import Answer
-from hotupgrade_operator.clients.agents.pool import AgentConnections, KeptConnections
+from hotupgrade_operator.clients.agents.connection import AgentConnection, Answer
+from hotupgrade_operator.clients.agents.pool import AgentConnections, KeptConnections, request_head
 from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.runtime.memory import DEFAULT_LIMIT_BYTES
 
@@ -43,6 +47,19 @@ class AgentUnreachable(Exception):
 
 class AgentRefused(Exception):
     """The agent understood the request, and refuses it in its present state."""
+
+
+@dataclass(frozen=True)
+class Session:
+    """A connection whose agent has sent `status`, with the token of its pod."""
+
+    status: AgentStatus
+    address: str
+    connection: AgentConnection
+
+    async def call(self, method: str, path: str, body: bytes | None = None) -> bytes:
+        """Raises AgentRefused and AgentUnreachable."""
+        return await _exchange(self.connection, method, self.address, path, body)
 
 
 class Agents:
@@ -115,6 +132,23 @@ class Agents:
         except (AgentUnreachable, AgentRefused, msgspec.DecodeError):
             return None
 
+    async def check_source(self, address: str, request: CheckRequest) -> None:
+        await self._call("PUT", address, "/v1/check", request)
+
+    async def correct_source(self, address: str, update: SourceUpdate) -> None:
+        await self._call("PUT", address, "/v1/source", update)
+
+    @asynccontextmanager
+    async def session(self, address: str, pod_uid: str) -> AsyncIterator[Session]:
+        """For requests that must reach no other pod. Raises as `status`."""
+        connection = await _in_time(address, self._connections.open(address))
+        try:
+            raw = await _exchange(connection, "GET", address, STATUS_PATH, None)
+            status = await self._status(address, pod_uid, raw, connection.certificate)
+            yield Session(status, address, connection)
+        finally:
+            connection.close()
+
     async def push_trust(self, address: str, update: TrustUpdate) -> None:
         await self._call("PUT", address, "/v1/trust", update)
 
@@ -148,6 +182,13 @@ class Agents:
         request = self._connections.request(method, address, path, data)
         answer, certificate = await _in_time(address, request)
         return _body(address, answer), certificate
+
+
+async def _exchange(
+    connection: AgentConnection, method: str, address: str, path: str, body: bytes | None
+) -> bytes:
+    request = request_head(method, address, path, body, keep=True) + (body or b"")
+    return _body(address, await _in_time(address, connection.exchange(request)))
 
 
 async def _in_time(address: str, request: Awaitable[T]) -> T:

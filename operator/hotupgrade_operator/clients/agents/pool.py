@@ -94,13 +94,18 @@ class AgentConnections:
         assert context, "set_tls_context comes first"
         self._close_expired(now)
         keep = self._kept.keep(address, now, command=method != "GET")
-        request = _head(method, address, path, body, keep) + (body or b"")
+        request = request_head(method, address, path, body, keep) + (body or b"")
         connection, answer = await self._exchange(address, request, context)
         if keep and answer.reusable and context is self._context and address not in self._idle:
             self._idle[address] = _Idle(connection, clock.monotonic())
         else:
             connection.close()
         return answer, connection.certificate
+
+    async def open(self, address: str) -> AgentConnection:
+        """Returns a connection that only the caller uses, and closes. Raises as `request`."""
+        assert self._context, "set_tls_context comes first"
+        return await connect(address, self._context, self._large)
 
     def is_kept(self, address: str) -> bool:
         idle = self._idle.get(address)
@@ -114,7 +119,7 @@ class AgentConnections:
             return None
         connection = self._idle.pop(address).connection
         self._idle[address] = _Idle(connection, now)
-        answer = await connection.watch(_head("POST", address, path, WATCH_BODY, keep=True))
+        answer = await connection.watch(request_head("POST", address, path, WATCH_BODY, keep=True))
         return None if answer is None else (answer, connection.certificate)
 
     async def _exchange(
@@ -145,7 +150,7 @@ class AgentConnections:
             del self._idle[address]
 
 
-def _head(method: str, address: str, path: str, body: bytes | None, keep: bool) -> bytes:
+def request_head(method: str, address: str, path: str, body: bytes | None, keep: bool) -> bytes:
     head = f"{method} {path} HTTP/1.1\r\nHost: {address}\r\n"
     if not keep:
         head += "Connection: close\r\n"

@@ -3,6 +3,7 @@
 from msgspec.structs import replace
 
 from hotupgrade_api import agent_messages
+from hotupgrade_api.sources import source_id
 from hotupgrade_api.stop_first import ServicePorts
 from hotupgrade_operator.release.model import actions
 from hotupgrade_operator.release.model.image_process import stop_signal
@@ -77,6 +78,16 @@ def trust_update(action: actions.PushTrust, ca_bundle: str) -> agent_messages.Tr
     return agent_messages.TrustUpdate(pod_uid=action.pod.uid, ca_bundle=ca_bundle, replaces=before)
 
 
+def check_request(action: actions.CheckSource) -> agent_messages.CheckRequest:
+    uid = action.pod.uid
+    return agent_messages.CheckRequest(pod_uid=uid, id=action.id, artifact=action.artifact)
+
+
+def source_update(action: actions.CorrectSource) -> agent_messages.SourceUpdate:
+    uid, artifact = action.pod.uid, action.artifact
+    return agent_messages.SourceUpdate(pod_uid=uid, source=source_id(artifact), artifact=artifact)
+
+
 def audit_text(action: actions.PodAction, seen: Observation) -> str:  # noqa: PLR0912  (one for each kind)
     match action:
         case actions.StartUpgrade():
@@ -94,6 +105,10 @@ def audit_text(action: actions.PodAction, seen: Observation) -> str:  # noqa: PL
             return f"adopt for HotUpgrade {seen.uid}"
         case actions.PushTrust():
             return "push the CA bundle"
+        case actions.CheckSource():
+            return f"check {action.id} of the source of version {action.artifact.version!r}"
+        case actions.CorrectSource():
+            return f"fetch revision {action.pod.awaited_revision} from its present source"
         case actions.PublishRevision():
             return f"publish revision {action.revision}"
         case actions.AddImageContainer() if action.comparison is not None:

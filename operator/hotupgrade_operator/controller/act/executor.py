@@ -6,6 +6,7 @@ from contextlib import contextmanager
 
 from hotupgrade_api.agent_messages import AgentStatus
 from hotupgrade_operator.clients.agents.client import Agents
+from hotupgrade_operator.clients.agents.relay import Peer, Relays
 from hotupgrade_operator.clients.certs.rotation import CertificateRotation
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
@@ -49,12 +50,14 @@ class Executor:
         self._label_limit = asyncio.Semaphore(MAX_CONCURRENT_LABELS)
         self._workload_actions = WorkloadActions(cluster, pods, features, self._label_limit)
         self._orphans = OrphanCleanup(cluster, agents, pods)
+        self._relays = Relays(agents)
         self._publishing: dict[str, asyncio.Task[None]] = {}  # by the pod's UID
         self._revisions: dict[str, PublishRevision] = {}  # the last one planned, by the pod's UID
         self._reconciled: dict[ObjectKey, asyncio.Event] = {}  # for each reconcile that runs
 
     async def close(self) -> None:
         await cancel_all(self._publishing.values())
+        await self._relays.close()
 
     @contextmanager
     def labels_wait(self, hot_upgrade: ObjectKey) -> Iterator[None]:
@@ -88,6 +91,11 @@ class Executor:
             self._publish(label, wanted, addresses[label.pod.name])
         if stages.rollbacks or stages.pods:
             await self._execute_on_pods(stages, wanted, addresses, poller)
+        for relay in stages.relays:
+            pod, *holders = (
+                Peer(p.name, p.uid, addresses[p.name]) for p in (relay.pod, *relay.holders)
+            )
+            self._relays.start(wanted.seen.namespace, pod, holders)
         responding = (pod.uid for pod in wanted.pods if pod.agent is not None)
         are_watched = poller.watch(responding, reports_fetch=acts_on_fetches(wanted))
         for deletion in stages.stuck_pods:

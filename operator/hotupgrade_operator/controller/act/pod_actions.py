@@ -110,6 +110,10 @@ class PodActions:
             case actions.PushTrust():
                 ca_bundle = self._certificates.identity.bundle.decode()
                 await agents.push_trust(address, agent_commands.trust_update(action, ca_bundle))
+            case actions.CheckSource():
+                await agents.check_source(address, agent_commands.check_request(action))
+            case actions.CorrectSource():
+                await agents.correct_source(address, agent_commands.source_update(action))
             case actions.PublishRevision():
                 await self._publish_revision(wanted, action)
             case _:

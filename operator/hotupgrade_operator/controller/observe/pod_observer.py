@@ -7,10 +7,12 @@ from, and used again.
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from datetime import UTC, datetime
 from functools import lru_cache
 
 import msgspec
 
+from hotupgrade_api.agent_messages import AgentStatus, FetchFailure
 from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
 from hotupgrade_operator.clients.agents.client import AgentRefused, Agents, AgentUnreachable
@@ -22,6 +24,7 @@ from hotupgrade_operator.controller.observe.agent_poller import (
     AgentPoller,
     Answer,
 )
+from hotupgrade_operator.objects.boot_problem import boot_gives_up
 from hotupgrade_operator.objects.kube.pod_status import (
     has_outdated_gate,
     is_node_lost,
@@ -29,12 +32,14 @@ from hotupgrade_operator.objects.kube.pod_status import (
     ready_since,
     unready_since,
 )
+from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.pod import Pod
 from hotupgrade_operator.objects.records.injection_record import read_record
 from hotupgrade_operator.objects.twin_pod import read_twin_pod
 from hotupgrade_operator.release.model.observation import PodObservation
 from hotupgrade_operator.runtime.tasks import for_each
 
+PROXY_SECONDS = 10.0  # until it works, and the agent has tried again
 # What came of the operator's last changes of a pod: the error of an image's container, why it
 # cannot be resized, whether it has just been, and why an image cannot be changed.
 _Writes = tuple[ApiError | None, str, bool, str]
@@ -74,7 +79,7 @@ class PodObserver:
         called = []
         for each in self._pods.values():
             seen = each.without_agent
-            if _has_agent_to_call(seen):
+            if _has_agent_to_call(seen) or (seen.boot_failure and seen.ip and seen.is_live):
                 called.append(each.pod)
                 resized = seen.enlargement or seen.resizing
                 if resized and not self.agents.watcher.watches(seen.uid):
@@ -119,12 +124,22 @@ def _has_agent_to_call(seen: PodObservation) -> bool:
 
 def _with_agent(each: _Observed, answer: Answer) -> PodObservation:
     if each.with_agent is None or each.answer != answer:
-        (agent, error), each.answer = answer, answer
-        error = error or each.without_agent.agent_error
-        each.with_agent = msgspec.structs.replace(
-            each.without_agent, agent=agent, agent_error=error
-        )
+        (agent, error), each.answer, pod = answer, answer, each.without_agent
+        if agent is not None and agent.boot is not None:
+            pod = _waiting(each, agent, agent.boot.failure)
+        elif pod.started:
+            pod = msgspec.structs.replace(pod, agent=agent, agent_error=error or pod.agent_error)
+        each.with_agent = pod
     return each.with_agent
+
+
+def _waiting(each: _Observed, status: AgentStatus, failure: FetchFailure | None) -> PodObservation:
+    """A try through a mesh's proxy that has only just started says nothing about the source."""
+    pod, since = each.without_agent, each.pod.late_proxy_started_at
+    if since and seconds_since(since, datetime.fromtimestamp(status.clock, UTC)) < PROXY_SECONDS:
+        failure = None
+    error = pod.agent_error or "it has not fetched its version yet"
+    return msgspec.structs.replace(pod, waiting=status, boot_failure=failure, agent_error=error)
 
 
 def _without_agent(pod: Pod, writes: _Writes) -> PodObservation:
@@ -173,6 +188,8 @@ def _without_agent(pod: Pod, writes: _Writes) -> PodObservation:
         liveness_note=record.liveness,
         startup_note=record.startup,
         agent_error="its node is down" if node_is_lost else pod.boot_problem,
+        boot_failure=(failure := pod.boot_failure),
+        boot_gives_up=bool(failure) and boot_gives_up(pod.status.init_container_statuses),
         restart=record.restart,
         watches=tuple(record.restart_on),
         first_image=record.image,

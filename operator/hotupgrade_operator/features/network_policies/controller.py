@@ -24,9 +24,11 @@ from hotupgrade_operator.features.network_policies.file_server import peer_of_po
 from hotupgrade_operator.features.network_policies.observer import NetworkObserver
 from hotupgrade_operator.features.network_policies.own_policies import (
     desired_policies,
+    fetched_artifact,
     fetching_pods,
     is_coming_into_force,
     is_own,
+    rules_in_force,
     starting_pods,
 )
 from hotupgrade_operator.features.network_policies.paths import NetworkView
@@ -82,11 +84,11 @@ class NetworkPolicyController:
         return _without_starts(wanted, plan, starting, condition)
 
     async def _prepare(self, wanted: Wanted, plan: Plan, pods: Sequence[Pod]) -> Plan:
-        spec = wanted.spec.network_policy
+        spec = rules_in_force(wanted)
         if _is_ignored(wanted):
             await self.delete_policies(*wanted.seen.key)
             return replace(plan, network=NetworkCondition("Unknown", Reason.IGNORED))
-        host = reached_first(plan.target.artifact, self._settings.agent_proxies)
+        host = reached_first(fetched_artifact(wanted, plan), self._settings.agent_proxies)
         view = await self._observer.view(wanted.seen, host, pods)
         if not view.isolated:
             await self._apply(view.own, ())
@@ -113,7 +115,7 @@ class NetworkPolicyController:
         # The condition counts the policies for egress also while no pod fetches.
         every_pod = frozenset(view.pods)
         own = desired_policies(wanted.seen.name, spec, view, every_pod, self._operator_peer())
-        reached = frozenset(pod.name for pod in wanted.pods if pod.agent is not None)
+        reached = frozenset(pod.name for pod in wanted.pods if pod.agent or pod.waiting)
         checks = blocked_paths.agent_checks(view, own, reached)
         checks += blocked_paths.fetch_checks(view, own, errors)
         condition = blocked_paths.condition(spec.mode, view, checks, own, bool(blocked))

@@ -13,7 +13,7 @@ from datetime import datetime
 import msgspec
 
 from hotupgrade_api import network_policy, resource
-from hotupgrade_api.artifact import IMAGE_REVISION
+from hotupgrade_api.artifact import IMAGE_REVISION, Artifact
 from hotupgrade_api.network_policy import NetworkPolicy, NetworkPolicyMode
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.spec import NewPodsRevision
@@ -36,6 +36,7 @@ from hotupgrade_operator.features.network_policies.types import (
 from hotupgrade_operator.objects.kube.labels import LabelSelector
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.release.model.actions import Enlarge, StartUpgrade
+from hotupgrade_operator.release.model.resolution import BadSource, CheckingSource
 from hotupgrade_operator.release.model.standing import UNFETCHED, Standing
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout.decision import Goal
@@ -148,29 +149,43 @@ def _extended(policy: Policy, hot_upgrade: str, rules: Spec) -> Policy:
     )
 
 
+def rules_in_force(wanted: Wanted) -> NetworkPolicy:
+    """A spec is accepted only after the check of its new source, which may need its rules."""
+    accepted, present = wanted.spec.network_policy, wanted.seen.spec.network_policy
+    if not isinstance(wanted.resolution, CheckingSource | BadSource):
+        return accepted
+    added = [rule for rule in present.egress if rule not in accepted.egress]
+    return msgspec.structs.replace(present, egress=[*accepted.egress, *added])
+
+
+def fetched_artifact(wanted: Wanted, plan: Plan) -> Artifact | None:
+    """Returns the artifact whose server must be reached now. An upgrade comes before a check."""
+    checks = () if _upgrading(plan) else wanted.source_checks
+    return checks[-1].files if checks else plan.target.artifact
+
+
 def fetching_pods(wanted: Wanted, plan: Plan, booting: frozenset[str]) -> frozenset[str]:
     """Finds the pods that fetch an artifact or are about to. Only these need a rule for egress.
     `booting` names the new pods that may be fetching their first version."""
-    moving = (Standing.RUNNING, Standing.OTHER)
-    running = {
-        pod.name
-        for pod, found in plan.standings
-        if found in moving
-        and pod.agent
-        and pod.agent.progress
-        and pod.agent.progress.state in UNFETCHED
-    }
+    checking = {each.pod.name for each in wanted.source_checks}
     latest = wanted.spec.new_pods.revision is NewPodsRevision.LATEST
     revisions = (wanted.seen.status.stable_revision, wanted.seen.status.fallback_revision)
     booted = set(map(program_of, revisions)) - {IMAGE_REVISION, ""}
     boots = bool(booted) or (latest and wanted.spec.artifact is not None)
-    return frozenset(running | _told_to_fetch(plan) | (booting if boots else frozenset()))
+    return _upgrading(plan) | checking | (booting if boots else frozenset())
 
 
 def starting_pods(plan: Plan) -> frozenset[str]:
     """Returns the pods whose upgrade may have to wait for the network. A rollback never waits,
     because the pod still has the artifact of the version before."""
     return _told_to_fetch(plan) if plan.goal is Goal.UPGRADE else frozenset()
+
+
+def _upgrading(plan: Plan) -> frozenset[str]:
+    """Returns the pods that fetch for an upgrade, or are about to."""
+    moving = (pod for pod, found in plan.standings if found in (Standing.RUNNING, Standing.OTHER))
+    fetching = (pod.name for pod in moving if pod.progress and pod.progress.state in UNFETCHED)
+    return _told_to_fetch(plan).union(fetching)
 
 
 def _told_to_fetch(plan: Plan) -> frozenset[str]:

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import ClassVar
 
+from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.restart import Configuration
 from hotupgrade_api.stop_first import Permit, StartedVersion, StopFirst
 from hotupgrade_operator.objects.kube.json_patch import Patch
@@ -84,6 +85,34 @@ class RollBack:
     id: str
     revision: str
     message: str
+
+
+@dataclass(frozen=True)
+class CheckSource:
+    """PUT a check: the pod fetches and verifies the artifact's files, and keeps none."""
+
+    command: ClassVar[str] = "CheckSource"
+    pod: PodObservation
+    id: str
+    artifact: Artifact
+
+
+@dataclass(frozen=True)
+class CorrectSource:
+    """PUT another source to a pod that waits for its first version."""
+
+    command: ClassVar[str] = "CorrectSource"
+    pod: PodObservation
+    artifact: Artifact
+
+
+@dataclass(frozen=True)
+class RelayFiles:
+    """GET the files that a waiting pod needs from the first holder that works, and PUT them."""
+
+    command: ClassVar[str] = "RelayFiles"
+    pod: PodObservation
+    holders: tuple[PodObservation, ...]
 
 
 @dataclass(frozen=True)
@@ -350,7 +379,10 @@ class DeleteShortLivedPod:
     name: str
 
 
-AgentCommand = StartUpgrade | SetPermit | SetWeight | Promote | RollBack | Adopt | PushTrust
+SourceCommand = CheckSource | CorrectSource
+AgentCommand = (
+    StartUpgrade | SetPermit | SetWeight | Promote | RollBack | Adopt | PushTrust | SourceCommand
+)
 TwinAction = CheckImage | ChangeImage | RequestCpu
 PodChange = (
     TwinAction | AddImageContainer | AddInitContainers | ChangeInitImages | Enlarge | GiveBack
@@ -370,7 +402,7 @@ WorkloadAction = (
     | AutoscalerAction
 )
 ShortLivedPodAction = InspectImage | TryAgentImage | DeleteShortLivedPod
-Action = PodAction | WorkloadAction | ShortLivedPodAction
+Action = PodAction | WorkloadAction | ShortLivedPodAction | RelayFiles
 
 
 @dataclass(frozen=True)

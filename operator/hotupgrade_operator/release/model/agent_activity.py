@@ -29,7 +29,8 @@ def is_idle(status: AgentStatus) -> bool:
     """Returns whether the agent's status changes only by a command, or with its pod."""
     twin = status.launchers.twin if status.launchers else None
     twin_is_busy = twin is not None and twin.part is not Part.IDLE
-    return _launcher_runs(status) and not reports_two_processes(status) and not twin_is_busy
+    is_busy = twin_is_busy or any(not each.has_ended for each in status.checks or ())
+    return _launcher_runs(status) and not reports_two_processes(status) and not is_busy
 
 
 def is_watchable(status: AgentStatus) -> bool:

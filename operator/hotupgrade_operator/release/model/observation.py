@@ -12,7 +12,7 @@ from typing import Self
 
 import msgspec
 
-from hotupgrade_api.agent_messages import AgentStatus, Progress
+from hotupgrade_api.agent_messages import AgentStatus, FetchFailure, Progress
 from hotupgrade_api.artifact import IMAGE_REVISION, OciSource
 from hotupgrade_api.image_copy import copy_name
 from hotupgrade_api.image_status import ImageConfig
@@ -124,6 +124,9 @@ class PodObservation(msgspec.Struct, frozen=True):
     has_old_env: bool = False  # see objects/records/running_env.py
     agent: AgentStatus | None = None
     agent_error: str = ""  # why it did not respond; of a pod that has not started: why it cannot
+    waiting: AgentStatus | None = None  # in place of `agent`, until it has its first version
+    boot_failure: FetchFailure | None = None  # why it lacks that version
+    boot_gives_up: bool = False  # so it does not wait for the operator
     init_images: tuple[tuple[str, str], ...] = ()  # name and image, of record.init_containers
     image_containers: tuple[ImageContainer, ...] = ()
     image_container_error: str = ""  # why the last one could not be added
@@ -154,6 +157,13 @@ class PodObservation(msgspec.Struct, frozen=True):
     def progress(self) -> Progress | None:
         """Returns the state of the pod's last upgrade."""
         return self.agent.progress if self.agent else None
+
+    @property
+    def awaited_revision(self) -> str:
+        """Returns the revision that its boot fetches. After a restore, that may be a later one."""
+        return (
+            self.waiting.boot.revision if self.waiting and self.waiting.boot else self.boot_revision
+        )
 
     @property
     def recovery(self) -> Progress | None:

@@ -53,7 +53,7 @@ class Resolved:
 
 @dataclass(frozen=True)
 class Unresolved:
-    """The spec is valid, but the containers that examine its image have no result."""
+    """The spec is valid, but the check of its image or its source has not passed."""
 
     message: str
     check: ImageCheck | None = None
@@ -84,6 +84,22 @@ class Unavailable(Unresolved):
 
 
 @dataclass(frozen=True)
+class CheckingSource(Pulling):
+    """An agent fetches a known digest from a new URL, or under a new name. `token` is that of the
+    rolling update that must first bring a pod which can."""
+
+    token: str = ""
+    reason = Reason.CHECKING_SOURCE
+
+
+@dataclass(frozen=True, kw_only=True)
+class BadSource(Unresolved):
+    """That check has failed, or no pod can make it. `reason` may be a FailureReason."""
+
+    reason: str
+
+
+@dataclass(frozen=True)
 class Invalid:
     """The spec is wrong, or names an object that does not exist."""
 
@@ -92,7 +108,7 @@ class Invalid:
     unwatched: bool = False  # a change of an object without a watch may end it
 
 
-Resolution = Resolved | Pulling | Unavailable | Invalid
+Resolution = Resolved | Pulling | Unavailable | BadSource | Invalid
 
 
 def pulling(seen: Observation, what: str) -> Pulling:

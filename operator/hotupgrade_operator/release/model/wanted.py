@@ -23,6 +23,7 @@ from hotupgrade_operator.release.model.observation import Observation, PodObserv
 from hotupgrade_operator.release.model.origin import other_images, overtaken_images
 from hotupgrade_operator.release.model.resolution import Pulling, Resolution, Resolved
 from hotupgrade_operator.release.model.revisions import Target, entry, is_rejected
+from hotupgrade_operator.release.model.sources import DueCheck
 
 
 class Release(Enum):
@@ -145,7 +146,8 @@ class Wanted:
     scope: OciScope | None = None  # None: no valid spec follows the workload's image
     followed_image: str = ""  # of the pod template, if it comes hot or has come hot
     rolls_out_image: bool = False  # the workload's own rollout brings another image
-    unresolved_name: str = ""  # for people: the present spec's version, if its image has no digest
+    unresolved_name: str = ""  # for people: the present spec's version, until the spec is accepted
+    source_checks: tuple[DueCheck, ...] = ()
 
     @property
     def is_accepted(self) -> bool:

@@ -24,7 +24,14 @@ from hotupgrade_operator.release.model.revisions import stable
 from hotupgrade_operator.release.model.standing import Standing, Standings
 from hotupgrade_operator.release.model.standings import find_standings
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
-from hotupgrade_operator.release.rollout import end_of_hold, pod_commands, resizes, surge, tracks
+from hotupgrade_operator.release.rollout import (
+    end_of_hold,
+    pod_commands,
+    resizes,
+    source_actions,
+    surge,
+    tracks,
+)
 from hotupgrade_operator.release.rollout.decision import (
     AFTER_REJECTION,
     MOVES_PODS,
@@ -66,6 +73,8 @@ def list_actions(
         actions.append(fallback.single or StartRollingUpdate(fallback.token))
     elif goal not in AFTER_REJECTION and fallback is None:
         actions += after_moved_tag(wanted)
+    if fallback is None:
+        actions += source_actions.for_workload(wanted, memory, now)
     actions += attachments(wanted, memory, now)
     # 3. Pods are upgraded hot or rolled back, as far as the route is ready for that.
     if goal is Goal.UPGRADE and not state.in_steps:
@@ -88,12 +97,13 @@ def list_actions(
     is_written = replaced == wanted.seen.workload.hold.replaced
     if state.in_steps and is_written and goal in MOVES_PODS:
         actions += rolling_in_steps.actions(wanted, target, now)
-    # 5. Pods get the containers and labels that their upgrades need.
+    # 5. Pods get the containers, files and labels that their upgrades need.
     for way in HOT_WAYS.values():
         actions += way.actions(wanted, PlanSoFar(memory, target, state.standings, (*actions,)), now)
     actions += init_runs.actions(wanted, PlanSoFar(memory, target, state.standings, ()))
     actions += resizes.give_back(actions, state.standings)
     actions += injection.stuck_pod_deletions(wanted)
+    actions += source_actions.for_pods(wanted, memory)
     labels = tracks.labels(wanted, memory, traffic, waiting)
     keep = route_state.pods_that_keep_their_label(wanted.seen, traffic, labels)
     actions += _publish_revisions(wanted, state.standings, labels, keep)

@@ -18,6 +18,7 @@ from hotupgrade_operator.release.model.actions import (
     MoveTraffic,
     PodAction,
     PublishRevision,
+    RelayFiles,
     ReplacePods,
     ReportHold,
     RollBack,
@@ -50,6 +51,8 @@ class ActionStages:
     stuck_pods: tuple[DeleteStuckPod, ...] = ()
     # A slow webhook for new pods must not delay the commands to agents.
     short_lived_pods: tuple[ShortLivedPodAction, ...] = ()
+    # A relay runs in the background, so that nothing waits for a large file.
+    relays: tuple[RelayFiles, ...] = ()
     # Labels are written in the background, so that a rollback does not wait for thousands of them.
     labels: tuple[PublishRevision, ...] = ()
 
@@ -87,6 +90,7 @@ def in_stages(wanted: Wanted, actions: Sequence[Action]) -> ActionStages:
         pods=tuple(a for a in of_pods if not isinstance(first[a.pod.name], RollBack)),
         stuck_pods=tuple(a for a in of_workload if isinstance(a, DeleteStuckPod)),
         short_lived_pods=tuple(_short_lived_pods(wanted, actions)),
+        relays=tuple(a for a in actions if isinstance(a, RelayFiles)),
         labels=tuple(a for a in actions if isinstance(a, PublishRevision)),
     )
 

@@ -22,6 +22,7 @@ from hotupgrade_operator.release.model.standing import FINISHED, Standing
 from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.plan import Plan
+from hotupgrade_operator.release.status import source_conditions
 from hotupgrade_operator.release.status.pod_problems import first_of, other_image, problem_of
 from hotupgrade_operator.release.status.upgrade_records import running
 from hotupgrade_operator.release.ways import wrong_image
@@ -149,6 +150,10 @@ def stall(wanted: Wanted, plan: Plan) -> ConditionContent | None:
     if pod.crash_looping and pod.committed_revision == plan.target.revision:
         text = f"{pod.name} has the version, and its app crashes at each start: see `kubectl logs`"
         return false(Cause.UNREACHABLE.value, text)
+    if pod.boot_failure and (
+        unusable := source_conditions.of_revision(wanted, pod.awaited_revision)
+    ):
+        return unusable  # its successor would wait, too
     obstacle = obstacles[pod.name]
     # Here a deleted pod would boot the stable version, which may be what crashes.
     if hot_only and not stable:

@@ -1,6 +1,5 @@
 """Decides all conditions of a HotUpgrade, its phase and status.delivery."""
 
-from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.analysis_status import MetricPhase
 from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_api.resource_status import (
@@ -25,6 +24,7 @@ from hotupgrade_operator.release.model.condition import (
     true,
     unknown,
 )
+from hotupgrade_operator.release.model.sources import UNVERIFIED
 from hotupgrade_operator.release.model.standing import (
     UNFETCHED,
     Standing,
@@ -34,7 +34,7 @@ from hotupgrade_operator.release.model.standing import (
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, MOVES_PODS, Goal
 from hotupgrade_operator.release.rollout.plan import Plan
-from hotupgrade_operator.release.status import completion
+from hotupgrade_operator.release.status import completion, source_conditions
 from hotupgrade_operator.release.status.plain_messages import plain
 from hotupgrade_operator.release.status.pod_problems import (
     first_of,
@@ -53,7 +53,6 @@ from hotupgrade_operator.release.status.ready import (
 from hotupgrade_operator.release.status.upgrade_records import open_record
 from hotupgrade_operator.release.ways.rolling import STUCK
 
-UNVERIFIED = (FailureReason.DIGEST_MISMATCH, FailureReason.VERIFICATION_FAILED)
 BLOCKING_CHECKS: dict[str, CauseId] = {  # those of running pods; the table names the others
     PreflightCheck.TWIN: CauseId.NO_IMAGE_CHANGE,
     PreflightCheck.MEMORY_HEADROOM: CauseId.MEMORY_LIMIT,
@@ -92,7 +91,7 @@ def conditions(
         ConditionType.PROGRESSING: true(ready.reason) if moving else false(ready.reason),
         ConditionType.PAUSED: _paused(wanted, after, complete),
         ConditionType.AVAILABLE: _available(wanted, after),
-        ConditionType.VERIFIED: _verified(plan, rejected),
+        ConditionType.VERIFIED: source_conditions.verified(wanted) or _verified(plan, rejected),
         ConditionType.HOT_CAPABLE: _hot_capable(plan),
         ConditionType.FALLBACK: _fallback(plan),
         ConditionType.SUPERSEDED: true(Reason.OTHER_IMAGE, other)
@@ -243,6 +242,8 @@ def _available(wanted: Wanted, after: HotUpgradeStatus) -> ConditionContent:
 def _degraded(wanted: Wanted, plan: Plan) -> ConditionContent:
     if why := wanted.memory.injection.problem:
         return true(Reason.INJECTION_SUSPENDED, f"new pods get no launcher, because {why}")
+    if unavailable := source_conditions.degraded(wanted):
+        return unavailable
     found = with_standing(plan, Standing.NOT_INJECTED, Standing.UNREACHABLE, Standing.FAILED)
     degraded = [e for e in found if not (e[1] is Standing.UNREACHABLE and e[0].agent_starts)]
     if not degraded:

@@ -39,6 +39,7 @@ from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.wanted import image, lost_status, pods, restart
 from hotupgrade_operator.release.wanted.injection import next_injection
 from hotupgrade_operator.release.wanted.inspections import inspected
+from hotupgrade_operator.release.wanted.sources import find_doubts
 from hotupgrade_operator.release.wanted.spec_in_force import accepted_spec, checked_spec
 from hotupgrade_operator.release.ways import missed_injection
 
@@ -67,7 +68,9 @@ def _find(seen: Observation, now: datetime, unchecked: Resolution | None = None)
         named = spec_with_ref(named, followed)
     release = _classify(seen, follows=scope is not None, came_hot=bool(followed))
     # 2. The image's digest, command and stop signal. The spec is not accepted without them.
-    found = invalid or unchecked or image.resolve(seen, release, named, scope)
+    # Nor is it with a known digest from a source that nobody has fetched.
+    doubts = find_doubts(seen, None if invalid else named, now)
+    found = invalid or unchecked or doubts.resolution or image.resolve(seen, release, named, scope)
     spec, resolved = _in_force(seen, named, found)
     facts = ImageFacts(seen.stored_images, spec, seen.workload, seen.pods)
     images = inspected(seen, facts, resolved, now)
@@ -80,7 +83,9 @@ def _find(seen: Observation, now: datetime, unchecked: Resolution | None = None)
     memory = seen.memory
     if is_accepted:
         memory = _for_new_image(seen, restart.next_memory(seen, spec, now), rolls, now)
-    memory = msgspec.structs.replace(memory, injection=next_injection(seen, now))
+    memory = msgspec.structs.replace(
+        memory, injection=next_injection(seen, now), sources=doubts.states
+    )
     target = target_of(seen, spec, memory, followed) if is_accepted else last_accepted(memory)
     # 4. The delivery, with what the nodes have found in the image.
     of_image = (Why.of_image(resolved), images.unknown_stop_signal)
@@ -99,6 +104,7 @@ def _find(seen: Observation, now: datetime, unchecked: Resolution | None = None)
         assessed = pods.for_restart(assessed, known, decided.why_not_hot, goal, stable)
     source = None if is_accepted or invalid else image_source(named.artifact)
     name = (version_of(named.artifact) or source.ref) if source else ""
+    name = named.artifact.version if doubts.resolution and named.artifact else name
     return Wanted(
         seen=seen,
         release=release,
@@ -114,6 +120,7 @@ def _find(seen: Observation, now: datetime, unchecked: Resolution | None = None)
         followed_image=followed,
         rolls_out_image=rolls,
         unresolved_name=name[:MOST_NAME_CHARACTERS],
+        source_checks=doubts.checks,
     )
 
 

@@ -10,6 +10,7 @@ from hotupgrade_api.artifact import Artifact, OciSource, Source
 from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.image_copy import copy_name
 from hotupgrade_api.injection_record import InjectionRecord
+from hotupgrade_api.pod_layout import TOKEN_VOLUME
 from hotupgrade_operator.admission.injection.inject import inject, inject_again, not_injected
 from hotupgrade_operator.admission.injection.inputs import Injection
 from tests.worlds.admitted_pods import (
@@ -72,7 +73,7 @@ def test_image_container_is_told_what_runs_a_folder_if_it_can_find_that(
 
 def test_image_container_gets_no_more_than_boot() -> None:
     _, image, boot, _ = inject(pod(), from_image())["spec"]["initContainers"]
-    assert image["volumeMounts"] == boot["volumeMounts"]
+    assert image["volumeMounts"] == [m for m in boot["volumeMounts"] if m["name"] != TOKEN_VOLUME]
     assert image["resources"] == boot["resources"]
     assert image["securityContext"] == {**boot["securityContext"], "runAsUser": 65532}
     assert "env" not in image

@@ -200,7 +200,7 @@ def test_pod_that_fails_to_get_the_stable_revision_does_not_reject_it() -> None:
     assert len(starts(w)) == 1
     failed(w, "web-1")
     w.reconcile()
-    assert w.condition("Degraded") == ("True", "Failed")
+    assert w.condition("Degraded") == ("True", "SourceUnavailable")
     assert w.condition("Stalled")[0] == "False"
     assert w.seen.status.rejected_revision == ""
     w.wait(start_upgrade.FIRST_PAUSE_SECONDS)

@@ -1,0 +1,56 @@
+"""Decides what pods are told about sources: to check one, to use another, or to take the file from
+a running pod. None of this depends on the goal, and none of it changes what a pod runs."""
+
+import zlib
+from datetime import datetime
+
+from hotupgrade_api.agent_messages import BootWait
+from hotupgrade_api.sources import source_id
+from hotupgrade_operator.release.model.actions import (
+    Action,
+    CheckSource,
+    CorrectSource,
+    RelayFiles,
+    StartRollingUpdate,
+)
+from hotupgrade_operator.release.model.memory import Memory
+from hotupgrade_operator.release.model.observation import PodObservation
+from hotupgrade_operator.release.model.resolution import CheckingSource
+from hotupgrade_operator.release.model.sources import artifact_of, holders, may_use
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.ways import rolling
+
+MOST_HOLDERS = 3  # that one relay tries
+
+
+def for_pods(wanted: Wanted, memory: Memory) -> list[Action]:
+    due = (each for each in wanted.source_checks if not each.has_begun)
+    actions: list[Action] = [CheckSource(each.pod, each.id, each.files) for each in due]
+    for pod in wanted.pods:
+        if not (pod.is_live and pod.waiting and (wait := pod.waiting.boot)):
+            continue
+        artifact = artifact_of(memory, pod.awaited_revision)
+        if artifact and source_id(artifact) != wait.source and may_use(pod, artifact):
+            actions.append(CorrectSource(pod, artifact))
+        elif pod.boot_failure and wait.needs and (found := holders(wanted.pods, wait.needs)):
+            actions.append(RelayFiles(pod, _in_turn(pod, wait, found)))
+    return actions
+
+
+def for_workload(wanted: Wanted, memory: Memory, now: datetime) -> list[StartRollingUpdate]:
+    """Replaces pods of which none can check the spec's source. It does so once: another controller
+    may remove the annotation."""
+    found, workload = wanted.resolution, wanted.seen.workload
+    if not (isinstance(found, CheckingSource) and found.token):
+        return []
+    last = rolling.current(workload, memory.rollout, found.token)
+    is_repeated = rolling.had_no_effect(workload, last) and not rolling.pauses(workload, last, now)
+    return [StartRollingUpdate(found.token)] if is_repeated or not last.count else []
+
+
+def _in_turn(
+    pod: PodObservation, wait: BootWait, found: list[PodObservation]
+) -> tuple[PodObservation, ...]:
+    """Spreads new pods over the holders. After a damaged file, the next holder comes first."""
+    first = (zlib.crc32(pod.uid.encode()) + wait.refusals) % len(found)
+    return (*found[first:], *found[:first])[:MOST_HOLDERS]

@@ -1,0 +1,231 @@
+"""Decides which sources are in doubt, which pod checks each, and whether the spec waits for that.
+
+A source is in doubt if the spec names it with a known digest, or if a new pod could not use it. The
+doubt stays in status.sources until an agent has fetched the right file from there. So it outlasts
+the pod that has raised it, which may have got the file from another.
+"""
+
+import hashlib
+from collections.abc import Iterator
+from dataclasses import dataclass
+from datetime import datetime
+
+from msgspec.structs import replace
+
+from hotupgrade_api.agent_messages import FailureReason, SourceCheck
+from hotupgrade_api.artifact import Artifact
+from hotupgrade_api.pod_state import PodState
+from hotupgrade_api.revision import program_of, revision_of
+from hotupgrade_api.source_status import SourceStatus
+from hotupgrade_api.sources import source_id
+from hotupgrade_api.spec import HotUpgradeSpec, MissedInjection
+from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
+from hotupgrade_operator.release.delivery.table import may_roll
+from hotupgrade_operator.release.model.condition import Reason
+from hotupgrade_operator.release.model.observation import Observation, PodObservation
+from hotupgrade_operator.release.model.resolution import BadSource, CheckingSource
+from hotupgrade_operator.release.model.sources import (
+    OF_SOURCE,
+    DueCheck,
+    KnownDigest,
+    artifact_of,
+    has_secret,
+    known_digest,
+    may_use,
+    status_of,
+)
+from hotupgrade_operator.release.wanted.spec_in_force import accepted_spec
+
+FIRST_PAUSE_SECONDS, MOST_PAUSE_SECONDS = 10.0, 300.0
+SILENT_SECONDS = 30.0  # until a spec fails for which no pod answers
+START_SECONDS = 120.0  # a younger pod may be about to answer
+BOOT_POLL_SECONDS = 1.0
+TOKEN = "source."  # noqa: S105  (no secret)
+MOST_CHARACTERS = 2000
+
+
+@dataclass(frozen=True)
+class Doubts:
+    """`resolution` is None if the spec waits for no source."""
+
+    states: list[SourceStatus]
+    checks: tuple[DueCheck, ...]
+    resolution: CheckingSource | BadSource | None
+
+
+def find_doubts(seen: Observation, spec: HotUpgradeSpec | None, now: datetime) -> Doubts:
+    """`spec` is the present one, or None if it is invalid."""
+    found = [*_of_new_pods(seen, now)]
+    accepted, artifact = accepted_spec(seen.memory), spec.artifact if spec else None
+    known = artifact and known_digest(seen, artifact, accepted.artifact if accepted else None)
+    resolution = None
+    if spec and artifact and known:
+        state, check = _checked(seen, _of_spec(seen, artifact, now), known.files, now)
+        found.append((state, check))
+        resolution = _resolution(seen, spec, known, state, now) if state else None
+    states = [state for state, _ in found if state]
+    return Doubts(states, tuple(check for _, check in found if check), resolution)
+
+
+def next_poll_seconds(seen: Observation, now: datetime) -> float | None:
+    """No watch reports that a failed boot has begun to listen, or that a listening one has failed.
+    Returns the time until a reconcile must look, or None if none has to."""
+    between = (pod for pod in seen.pods if (pod.boot_failure is None) != (pod.waiting is None))
+    return BOOT_POLL_SECONDS if any(_is_young(pod, now) for pod in between) else None
+
+
+def _of_spec(seen: Observation, artifact: Artifact, now: datetime) -> SourceStatus:
+    """Each edit begins again: it may have mended what the last check lacked."""
+    known = (each for each in seen.memory.sources if each.generation == seen.generation)
+    return next(known, None) or SourceStatus(
+        revision=revision_of(artifact),
+        source=source_id(artifact),
+        generation=seen.generation,
+        time=format_time(now),
+    )
+
+
+def _of_new_pods(
+    seen: Observation, now: datetime
+) -> Iterator[tuple[SourceStatus | None, DueCheck | None]]:
+    """A pod that still fails tries its source by itself, so no other pod checks that."""
+    memory = seen.memory
+    before = {each.revision: each for each in memory.sources if not each.generation}
+    failing: dict[str, SourceStatus] = {}
+    for pod in seen.pods:
+        if pod.is_live and (failure := _failure_in(seen, pod)):
+            failing.setdefault(failure.revision, failure)
+    for revision, failure in failing.items():
+        artifact, last = artifact_of(memory, revision), before.get(revision)
+        source = source_id(artifact) if artifact else ""
+        source, time = (last.source, last.time) if last else (source, format_time(now))
+        yield replace(failure, source=source, time=time, failures=1), None
+    in_use = {memory.stable_revision, memory.update_revision, memory.fallback_revision}
+    for revision in sorted(before.keys() & set(map(program_of, in_use)) - failing.keys()):
+        artifact = artifact_of(memory, revision)
+        if artifact is None or source_id(artifact) != before[revision].source:
+            continue
+        # Pods that cannot be asked get no file from others, so they have used the source.
+        if any(may_use(pod, artifact) or status_of(pod) is None for pod in _injected(seen)):
+            yield _checked(seen, before[revision], artifact, now)
+
+
+def _failure_in(seen: Observation, pod: PodObservation) -> SourceStatus | None:
+    """Returns why the pod lacks its first version. With BootImage, that version is an upgrade."""
+    if failure := pod.boot_failure:
+        revision, reason, message = pod.awaited_revision, failure.reason, failure.message
+    elif (last := pod.progress) and last.state is PodState.FAILED and last.reason in OF_SOURCE:
+        if last.revision != seen.memory.stable_revision:
+            return None
+        revision, reason, message = program_of(last.revision), last.reason, last.message
+        if artifact_of(seen.memory, revision) is None:
+            return None
+    else:
+        return None
+    message = message[:MOST_CHARACTERS]
+    return SourceStatus(revision=revision, reason=str(reason), message=message, pod=pod.name)
+
+
+def _checked(
+    seen: Observation, state: SourceStatus, files: Artifact, now: datetime
+) -> tuple[SourceStatus | None, DueCheck | None]:
+    """Returns the state after the agents' results, or None if the source is good, and the check
+    that is under way or due. Its ID changes with each failure, so no result counts twice."""
+    named = f"{seen.uid} {state.source} {state.generation} {state.time} {state.failures}"
+    check_id = hashlib.sha256(named.encode()).hexdigest()[:16]
+    for pod, result in _results(seen, check_id):
+        if not result.has_ended:
+            return state, DueCheck(pod, check_id, files, has_begun=True)
+        if (failure := result.failure) is None:
+            return None, None
+        state = replace(
+            state, reason=failure.reason.value, message=failure.message[:MOST_CHARACTERS]
+        )
+        return replace(
+            state, pod=pod.name, time=format_time(now), failures=state.failures + 1
+        ), None
+    pause = min(FIRST_PAUSE_SECONDS * 2 ** min(state.failures - 1, 10), MOST_PAUSE_SECONDS)
+    if state.failures and seconds_since(state.time, now) < pause:
+        return state, None
+    able = [pod for pod in seen.pods if may_use(pod, files)]
+    able = sorted([pod for pod in able if pod.agent] or able, key=lambda p: (p.created, p.name))
+    if not able:
+        return state, None
+    # Pods take turns, because the cause of a failure may lie in one node.
+    return state, DueCheck(able[state.failures % len(able)], check_id, files, has_begun=False)
+
+
+def _results(seen: Observation, check_id: str) -> list[tuple[PodObservation, SourceCheck]]:
+    """Returns those that have ended first."""
+    found = (
+        (pod, each)
+        for pod in seen.pods
+        if (status := status_of(pod))
+        for each in status.checks or ()
+        if each.id == check_id
+    )
+    return sorted(found, key=lambda each: not each[1].has_ended)
+
+
+def _resolution(
+    seen: Observation, spec: HotUpgradeSpec, known: KnownDigest, state: SourceStatus, now: datetime
+) -> CheckingSource | BadSource:
+    files = known.files
+    what = f"the source of {files.version}" if files.version else "the new source"
+    if state.reason:
+        text = f"cannot use {what}: {state.pod}: {state.message}"
+        if state.reason == FailureReason.DIGEST_MISMATCH:
+            text += (
+                f"; {known.field} is still the digest of the earlier version {known.version}: "
+                "must be that of the new file"
+            )
+        return BadSource(text, reason=state.reason)
+    what += f", because its digest is that of version {known.version}"
+    pods, waited = _injected(seen), seconds_since(state.time, now)
+    if not seen.pods or any(may_use(pod, files) for pod in pods):
+        return CheckingSource(f"{'a pod' if seen.pods else 'the first pod'} checks {what}")
+    why = next(filter(None, (_why_unable(pod, files) for pod in seen.pods if pod.is_live)), "")
+    token, starts = TOKEN + state.source, any(_may_answer_soon(pod, now) for pod in pods)
+    is_rolling = seen.workload.token == token and seen.workload.rolling
+    if waited < spec.progress_deadline_seconds:
+        if why and not starts and seen.workload.token != token and _may_replace(seen, spec):
+            text = f"a new pod will check {what}; a rolling update replaces the pods: {why}"
+            return CheckingSource(text, token=token)
+        if starts or is_rolling or waited < SILENT_SECONDS:
+            return CheckingSource(f"the next pod that answers checks {what}")
+    advice = f"{why}; replace the pods (kubectl rollout restart)" if why else "no agent answers"
+    return BadSource(
+        f"a pod must check {what}, and none can: {advice}", reason=Reason.SOURCE_NOT_CHECKED
+    )
+
+
+def _why_unable(pod: PodObservation, files: Artifact) -> str:
+    """Returns why the pod cannot check a source, if a new pod could."""
+    status = status_of(pod)
+    if not pod.injected:
+        return "" if pod.refused else f"{pod.name} has no agent"
+    if files.secret_ref and not has_secret(pod, files):
+        return f"{pod.name} was created without Secret {files.secret_ref.name}"
+    is_old = status.checks is None if status else pod.boot_gives_up
+    return f"{pod.name} has the agent of an earlier release" if is_old else ""
+
+
+def _may_replace(seen: Observation, spec: HotUpgradeSpec) -> bool:
+    """New pods must start the stable version, and replace none that tries another."""
+    memory = seen.memory
+    is_settled = memory.update_revision in ("", memory.stable_revision, memory.rejected_revision)
+    is_busy = memory.fallback_revision or memory.started.revision or not is_settled
+    is_kept = spec.paused or spec.missed_injection is MissedInjection.KEEP or not may_roll(spec)
+    return not (is_busy or is_kept or seen.workload.unrollable or seen.workload.rolling)
+
+
+def _may_answer_soon(pod: PodObservation, now: datetime) -> bool:
+    return _is_young(pod, now) and status_of(pod) is None and not pod.boot_gives_up
+
+
+def _is_young(pod: PodObservation, now: datetime) -> bool:
+    return pod.is_live and seconds_since(pod.created, now) < START_SECONDS
+
+
+def _injected(seen: Observation) -> list[PodObservation]:
+    return [pod for pod in seen.pods if pod.injected and pod.is_live]
