@@ -5,7 +5,7 @@ from typing import Any
 
 FOLDER = Path(__file__).parent / "released"
 LATEST = FOLDER / "0510b2d5"  # its names and its programs must keep working
-RELEASED = sorted(each for each in FOLDER.iterdir() if (each / "documents").exists())
+RELEASED = sorted(FOLDER.iterdir())
 
 
 def forgotten(before: Any, now: Any, path: str = "") -> list[str]:

@@ -43,7 +43,10 @@ def test_held_rollout_is_known_with_its_image_and_containers(release, kind):
     pod = msgspec.json.decode((folder / "Pod.json").read_bytes(), type=Pod)
     others = [each for each in pod.image_containers if "-list-" not in each.name]
     unreported = ("", "")  # a busy kubelet is behind the agent
-    assert {(each.image, each.problem) for each in others} - {unreported} == {(image.image, "")}
+    found = {(each.image, each.problem) for each in others} - {unreported}
+    overtaken = workload.hold.record.overtaken_images if workload.hold.record else []
+    assert (image.image, "") in found
+    assert [problem for _, problem in found] == [""] * (1 + len(overtaken))
 
 
 @pytest.mark.parametrize("kind", [HorizontalPodAutoscaler, ScaledObject])

@@ -1,7 +1,7 @@
 """What users and stored data rely on, one line for each promise: a name and what is true of it.
 
-`python -m tests.contract.surface` prints the lines. A release keeps those of earlier releases, and
-may add some.
+`python -m tests.contract.surface` prints the lines. A release keeps those of the release before,
+and may add some.
 """
 
 from tests.contract.surface import metrics, names, packages, programs, reasons, schemas, settings

@@ -1,0 +1,1 @@
+cd "$SERVERS"; exec ./server "$1"  # 2
