@@ -26,7 +26,7 @@ from hotupgrade_api.artifact import IMAGE_REVISION, digests_of
 from hotupgrade_api.image_copy import IMAGES, LIMIT, LISTING, ImageCopy
 from hotupgrade_api.init_run import CONSENT_FILE, Consent
 from hotupgrade_api.pod_layout import MEMORY_SUFFIX
-from hotupgrade_api.restart import SETTINGS, ReadSettings
+from hotupgrade_api.restart import SETTINGS
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.stop_first import GAP_FILE, START_FILE, Gap, Start
 from hotupgrade_api.store_records import BLOBS, CURRENT, FOLDERS, REVISIONS, RevisionRecord
@@ -59,8 +59,7 @@ class Store:
                 self.set_aside(folder.name, "it is no folder")
             folder.mkdir(mode=0o755, parents=True, exist_ok=True)
         for folder in (root, *folders):
-            # Older agents began the names of partial files with a dot.
-            for partial in (*folder.glob(f"*{PARTIAL}"), *folder.glob(".*")):
+            for partial in folder.glob(f"*{PARTIAL}"):
                 if not partial.is_dir():
                     partial.unlink(missing_ok=True)
         self.folders = StagedFolders(root / FOLDERS, volumes)
@@ -146,29 +145,12 @@ class Store:
         found = self._read(name, lambda raw: msgspec.json.decode(raw, type=RevisionRecord))
         return found and replace(found, program=self.settings.with_values(found.program, name))
 
-    def hide_earlier_values(self) -> None:
-        """Earlier releases wrote values into files that everybody may read. Raises OSError."""
-        for path in (
-            *self.root.glob(f"{REVISIONS}/*.json"),
-            *self.root.glob(f"{IMAGES}/*{SETTINGS}"),
-        ):
-            if not path.is_file() or b'"values":' not in path.read_bytes():
-                continue
-            name, before = str(path.relative_to(self.root)), path.stat()
-            if path.suffix != SETTINGS:
-                if record := self.revision(path.stem):
-                    self.write_revision(record)
-            elif read := self._read(name, lambda raw: msgspec.json.decode(raw, type=ReadSettings)):
-                self._write(name, msgspec.json.encode(self.settings.set_apart(read, name)))
-            with suppress(FileNotFoundError):  # it was damaged
-                os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))  # tells the newest
-
     def committed(self) -> str | None:
         """The committed revision's ID; None in a new pod, before the first commit."""
         try:
             return Path((self.root / CURRENT).readlink()).stem
         except FileNotFoundError:
-            # Older agents removed the link to commit `image`, but they left a journal.
+            # A pod with a journal is not new, even if it has lost the link.
             journals = (self.root / JOURNAL, self.root / (JOURNAL + DAMAGED))
             return IMAGE_REVISION if any(journal.exists() for journal in journals) else None
         except OSError as error:  # it is no link

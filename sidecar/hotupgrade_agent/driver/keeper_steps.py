@@ -57,7 +57,7 @@ class KeeperSteps:
                 if journal.failure and is_new:
                     return None  # a container that has restarted brings the process itself
                 if journal.progress.awaits and keeping.serves(pair):
-                    # The twin has ended, and an older launcher has started the version by itself.
+                    # The twin has ended, and a process runs: it may be of the new version.
                     await self._upgrade.apply(Fact.DATA_MAY_CHANGE, journal)
                 return await self._process.start(journal, pair.app)
             if step is Step.ASK:

@@ -70,7 +70,6 @@ def test_default_store_has_room_for_two_artifacts_of_the_default_limit(tmp_path:
 LEFT = [
     f"{BLOBS}/{0:064}.partial",
     f"{REVISIONS}/r6.json.partial",
-    f"{REVISIONS}/.r6.json",  # an older agent's
     f"{LAUNCHER}.partial",
     "journal.json.partial",
 ]
@@ -166,7 +165,7 @@ def test_new_pod_is_told_from_one_that_went_back_to_its_image(tmp_path: Path) ->
     assert not (tmp_path / CURRENT).exists(), "a launcher finds no record"
 
 
-def test_older_agent_that_removed_the_link_had_committed_the_image(tmp_path: Path) -> None:
+def test_pod_with_a_journal_and_no_link_has_committed_the_image(tmp_path: Path) -> None:
     store = Store(tmp_path, 1 << 20)
     command = UpgradeCommand(pod_uid="p", hot_upgrade_uid="h", revision="image", id="u")
     store.write_journal(begun(command, "r1", "r1", 0))
