@@ -57,8 +57,9 @@ def test_new_pods_answer_the_new_version_from_their_first_response(
     assert set(report.versions) == {"v2"}, report
 
 
-@pytest.mark.long
-def test_new_pod_retries_and_reports_an_unavailable_artifact_server(namespace: Namespace) -> None:
+def test_new_pod_gets_the_file_of_a_running_pod_and_its_source_is_reported(
+    namespace: Namespace, artifacts: Artifacts
+) -> None:
     own = Artifacts(namespace)
     workload = Workload(namespace, "web", GO, Options(replicas=1))
     workload.upgrade(own.spec("v2", "v2"))
@@ -68,7 +69,14 @@ def test_new_pod_retries_and_reports_an_unavailable_artifact_server(namespace: N
     (pod,) = new_pods(workload, first, 1)
     message = namespace.until("boot's message", lambda: last_message_of_boot(namespace, pod))
     assert "FetchFailed" in message
-    assert response(first[0]) == "v2"
+    assert first_answer(namespace, pod) == "v2"
+    assert own.address in namespace.until_condition("web", "Degraded", "SourceUnavailable").message
+
+    forgotten = artifacts.with_digest("down", "v3", own.spec("v2", "v2")["sha256"])
+    namespace.apply(workload.hot_upgrade(forgotten))
+    assert "still the digest of the earlier" in workload.until_ready("DigestMismatch").message
+    workload.upgrade(artifacts.spec("v2", "v2"))
+    namespace.until_condition("web", "Degraded", "AsExpected")
 
 
 def last_message_of_boot(namespace: Namespace, pod: Pod) -> str:
