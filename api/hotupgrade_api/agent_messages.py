@@ -22,7 +22,7 @@ After another answer, the byte is due within 10 s.
 
 A pod that waits for its first version answers only /v1/status, /v1/check, and these two:
 
-    PUT  /v1/source    SourceUpdate     -> 200 (fetch it from there instead)
+    PUT  /v1/source    SourceUpdate     -> 200 (fetch this instead)
     PUT  /v1/file?name=F&offset=N       -> 200; the body is a part of a file
 
 The agent authenticates with AgentStatus.token: a ServiceAccount token of its pod for the audience
@@ -197,11 +197,12 @@ MOST_CHECKS = 4
 
 
 class SourceUpdate(Wire, frozen=True, kw_only=True):
-    """Another source for the revision that the pod waits for."""
+    """What a waiting pod is to fetch instead: its revision from another source, or a later one."""
 
     pod_uid: str
     source: LabelValue  # its ID
     artifact: Artifact
+    base: Base = Base()  # that a later revision was made for
 
 
 class BootWait(Wire, frozen=True, kw_only=True):

@@ -1,8 +1,8 @@
 """Gets the first version of a pod whose source has failed, by whichever way works first.
 
-It keeps trying the source, because there may be no operator. An operator can name another source,
-or deliver the files of a running pod. A delivery stops the tries: the store may have room for only
-one copy.
+It keeps trying the source, because there may be no operator. An operator can name another source or
+version, or deliver the files of a running pod. A delivery stops the tries: the store may have room
+for only one copy.
 """
 
 import asyncio
@@ -78,16 +78,19 @@ class WaitingBoot:
         )
 
     def correct(self, update: SourceUpdate) -> None:
-        """Raises Refused."""
-        if (own := revision_of(self._artifact)) != (given := revision_of(update.artifact)):
-            why = f"cannot use this source: its artifact is revision {given}, not {own}"
-            raise Refused(AgentErrorCode.INVALID, why)
-        if update.source != self._source:
-            log.info("audit: uses source %s", update.source)
-            self._source, self._artifact = update.source, update.artifact
-            self._wanted = replace(self._wanted, version=update.artifact.version)
-            if self._tries is not None:
-                self._tries.cancel()
+        if update.source == self._source:
+            return
+        revision = revision_of(update.artifact)
+        log.info("audit: fetches revision %s from source %s", revision, update.source)
+        if revision != revision_of(self._artifact):
+            self._wanted = replace(self._wanted, revision=revision, base=update.base)
+            self._failure, self._rests_until = None, 0.0
+            self._end_delivery()
+            self._has_part.set()
+        self._source, self._artifact = update.source, update.artifact
+        self._wanted = replace(self._wanted, version=update.artifact.version)
+        if self._tries is not None:
+            self._tries.cancel()
 
     async def receive(self, name: str, offset: int, part: bytes) -> None:
         """Raises Refused."""

@@ -3,6 +3,8 @@
 from msgspec.structs import replace
 
 from hotupgrade_api import agent_messages
+from hotupgrade_api.launcher_status import Base
+from hotupgrade_api.revision import revision_of
 from hotupgrade_api.sources import source_id
 from hotupgrade_api.stop_first import ServicePorts
 from hotupgrade_operator.release.model import actions
@@ -85,7 +87,9 @@ def check_request(action: actions.CheckSource) -> agent_messages.CheckRequest:
 
 def source_update(action: actions.CorrectSource) -> agent_messages.SourceUpdate:
     uid, artifact = action.pod.uid, action.artifact
-    return agent_messages.SourceUpdate(pod_uid=uid, source=source_id(artifact), artifact=artifact)
+    return agent_messages.SourceUpdate(
+        pod_uid=uid, source=source_id(artifact), artifact=artifact, base=action.base or Base()
+    )
 
 
 def audit_text(action: actions.PodAction, seen: Observation) -> str:  # noqa: PLR0912  (one for each kind)
@@ -108,7 +112,7 @@ def audit_text(action: actions.PodAction, seen: Observation) -> str:  # noqa: PL
         case actions.CheckSource():
             return f"check {action.id} of the source of version {action.artifact.version!r}"
         case actions.CorrectSource():
-            return f"fetch revision {action.pod.awaited_revision} from its present source"
+            return f"start with revision {revision_of(action.artifact)} from its present source"
         case actions.PublishRevision():
             return f"publish revision {action.revision}"
         case actions.AddImageContainer() if action.comparison is not None:

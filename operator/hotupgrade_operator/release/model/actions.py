@@ -10,6 +10,7 @@ from enum import Enum
 from typing import ClassVar
 
 from hotupgrade_api.artifact import Artifact
+from hotupgrade_api.launcher_status import Base
 from hotupgrade_api.restart import Configuration
 from hotupgrade_api.stop_first import Permit, StartedVersion, StopFirst
 from hotupgrade_operator.objects.kube.json_patch import Patch
@@ -99,11 +100,12 @@ class CheckSource:
 
 @dataclass(frozen=True)
 class CorrectSource:
-    """PUT another source to a pod that waits for its first version."""
+    """PUT another source to a pod that waits for its first version, or a later version."""
 
     command: ClassVar[str] = "CorrectSource"
     pod: PodObservation
     artifact: Artifact
+    base: Base | None = None
 
 
 @dataclass(frozen=True)

@@ -103,7 +103,7 @@ def list_actions(
     actions += init_runs.actions(wanted, PlanSoFar(memory, target, state.standings, ()))
     actions += resizes.give_back(actions, state.standings)
     actions += injection.stuck_pod_deletions(wanted)
-    actions += source_actions.for_pods(wanted, memory)
+    actions += source_actions.for_pods(wanted, memory, goal)
     labels = tracks.labels(wanted, memory, traffic, waiting)
     keep = route_state.pods_that_keep_their_label(wanted.seen, traffic, labels)
     actions += _publish_revisions(wanted, state.standings, labels, keep)

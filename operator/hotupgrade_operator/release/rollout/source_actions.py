@@ -1,10 +1,12 @@
 """Decides what pods are told about sources: to check one, to use another, or to take the file from
-a running pod. None of this depends on the goal, and none of it changes what a pod runs."""
+a running pod. None of this changes a pod that has started."""
 
 import zlib
 from datetime import datetime
 
 from hotupgrade_api.agent_messages import BootWait
+from hotupgrade_api.artifact import Artifact
+from hotupgrade_api.revision import program_of
 from hotupgrade_api.sources import source_id
 from hotupgrade_operator.release.model.actions import (
     Action,
@@ -18,12 +20,13 @@ from hotupgrade_operator.release.model.observation import PodObservation
 from hotupgrade_operator.release.model.resolution import CheckingSource
 from hotupgrade_operator.release.model.sources import artifact_of, holders, may_use
 from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.ways import rolling
 
 MOST_HOLDERS = 3  # that one relay tries
 
 
-def for_pods(wanted: Wanted, memory: Memory) -> list[Action]:
+def for_pods(wanted: Wanted, memory: Memory, goal: Goal) -> list[Action]:
     due = (each for each in wanted.source_checks if not each.has_begun)
     actions: list[Action] = [CheckSource(each.pod, each.id, each.files) for each in due]
     for pod in wanted.pods:
@@ -34,6 +37,8 @@ def for_pods(wanted: Wanted, memory: Memory) -> list[Action]:
             actions.append(CorrectSource(pod, artifact))
         elif pod.boot_failure and wait.needs and (found := holders(wanted.pods, wait.needs)):
             actions.append(RelayFiles(pod, _in_turn(pod, wait, found)))
+        elif pod.boot_failure and goal is Goal.UPGRADE and (later := _successor(wanted, pod)):
+            actions.append(CorrectSource(pod, later, wanted.target.base))
     return actions
 
 
@@ -46,6 +51,21 @@ def for_workload(wanted: Wanted, memory: Memory, now: datetime) -> list[StartRol
     last = rolling.current(workload, memory.rollout, found.token)
     is_repeated = rolling.had_no_effect(workload, last) and not rolling.pauses(workload, last, now)
     return [StartRollingUpdate(found.token)] if is_repeated or not last.count else []
+
+
+def _successor(wanted: Wanted, pod: PodObservation) -> Artifact | None:
+    """Returns the wanted version if a new pod would start that by now. The pod's own may be gone
+    for good, and a StatefulSet replaces no pod that is not ready. The stored status decides, so the
+    version is recorded before it can touch the data."""
+    stored, target = wanted.seen.memory, wanted.target
+    is_rolled = stored.fallback_revision == target.revision and bool(stored.rolled_token)
+    is_settled = not (stored.started.revision or stored.fallback_revision)
+    is_stable = is_settled and stored.stable_revision == target.revision
+    is_other = program_of(target.revision) != pod.awaited_revision
+    if not (is_other and (is_rolled or is_stable) and target.base_image in ("", pod.first_image)):
+        return None
+    artifact = artifact_of(stored, target.revision)
+    return artifact if artifact and may_use(pod, artifact) else None
 
 
 def _in_turn(

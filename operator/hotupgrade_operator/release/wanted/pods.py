@@ -21,6 +21,7 @@ from hotupgrade_operator.release.delivery.pod_checks import NO_HOT_RESTART, no_i
 from hotupgrade_operator.release.model.delivery import Delivery
 from hotupgrade_operator.release.model.observation import UNREAD, Observation, PodObservation
 from hotupgrade_operator.release.model.origin import origin
+from hotupgrade_operator.release.model.sources import holders
 from hotupgrade_operator.release.model.standing import has_restart
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release
 from hotupgrade_operator.release.wanted.drift import Drift, find_drift, other_mode, runs_archive
@@ -153,7 +154,8 @@ def _with_timeouts(
             replaced = not may_be_cut_off and (pod.crash_looping or silent >= TIMEOUT_SECONDS)
         else:
             timed_out = seconds_since(pod.created, now) >= TIMEOUT_SECONDS
-            replaced = bool(pod.agent_error) and timed_out and (seen.workload.rolling or not serves)
+            is_needed = seen.workload.rolling or not serves or _holds_up_release(seen, rules, pod)
+            replaced = bool(pod.agent_error) and timed_out and is_needed
         # An agent that is cut off goes on with its upgrade, but not forever.
         ended = replaced or silent >= max(spec.progress_deadline_seconds, TIMEOUT_SECONDS)
         is_new = pod.agent is None and not (pod.revision_label or pod.crash_looping)
@@ -163,6 +165,13 @@ def _with_timeouts(
         )
 
     return tuple(pod if pod.responds else assessed(pod) for pod in pods)
+
+
+def _holds_up_release(seen: Observation, rules: RolloutRules, pod: AssessedPod) -> bool:
+    """A release waits for each pod that has data of its own, and this one can get no file."""
+    wait = pod.waiting.boot if pod.waiting and pod.boot_failure else None
+    is_waited_for = rules.is_ordered and bool(seen.memory.started.revision)
+    return is_waited_for and wait is not None and not holders(seen.pods, wait.needs)
 
 
 def _must_lose_pod(

@@ -24,6 +24,7 @@ from hotupgrade_api import pod_layout as layout
 from hotupgrade_api.agent_messages import AgentStatus, CheckRequest, FetchFailure, SourceUpdate
 from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.proxies import Proxies
+from hotupgrade_api.revision import revision_of
 from hotupgrade_api.sources import PART_BYTES
 from hotupgrade_operator.clients.agents.client import AgentRefused, Agents, AgentUnreachable
 from hotupgrade_operator.clients.agents.relay import Peer, Relays
@@ -145,16 +146,15 @@ async def test_waiting_pod_starts_without_an_operator_when_its_source_returns(sc
     assert new.program().read_bytes() == PROGRAM
 
 
-async def test_waiting_pod_takes_another_source_of_the_same_file_only(scene: Scene) -> None:
+@pytest.mark.parametrize("content", [PROGRAM, OTHER], ids=["source", "version"])
+async def test_waiting_pod_takes_another(scene: Scene, content: bytes) -> None:
     new = scene.new_pod(await scene.hold(scene.publish("v2")))
     boot = new.fail_and_wait()
-    other = SourceUpdate(pod_uid=NEW_UID, source="s2", artifact=scene.publish("v3", OTHER))
-    with pytest.raises(AgentRefused, match="cannot use this source"):
-        await scene.agents.correct_source(new.peer.address, other)
-    moved = msgspec.structs.replace(other, artifact=scene.publish("moved"))
-    await scene.agents.correct_source(new.peer.address, moved)
+    update = SourceUpdate(pod_uid=NEW_UID, source="s2", artifact=scene.publish("moved", content))
+    await scene.agents.correct_source(new.peer.address, update)
     assert boot.wait(60) == 0
-    assert new.program().read_bytes() == PROGRAM
+    assert new.program().read_bytes() == content
+    assert (new.store / "current").readlink().stem == revision_of(update.artifact)
 
 
 @pytest.mark.parametrize("damaged", ["server", ".signature"])

@@ -216,6 +216,18 @@ def test_pod_that_the_operator_cannot_reach_is_reported_too() -> None:
     assert "no connection" in found.message("Degraded")
 
 
+def test_pod_whose_file_is_gone_gets_the_next_version_once_that_is_stable() -> None:
+    found = released()
+    for each in found.seen.pods:
+        found.change(each, files=[])
+    add_waiting(found)
+    found.apply(spec(SECOND))
+    assert not of_kind(found, CorrectSource)
+    found.wait(600)
+    found.settle()
+    assert [each.artifact for each in of_kind(found, CorrectSource)] == [SECOND]
+
+
 def test_last_pod_gets_the_corrected_url_after_it_has_checked_it() -> None:
     found = released()
     add_waiting(found)
