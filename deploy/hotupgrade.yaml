@@ -7,6 +7,25 @@ metadata:
   labels:
     pod-security.kubernetes.io/enforce: restricted
 ---
+# Source: hotupgrade/templates/priority-class.yaml
+# Pods with a named version are refused while no operator answers, so it must find room before they do.
+# This is the highest value outside of the system's classes, which some clusters allow only in kube-system.
+apiVersion: scheduling.k8s.io/v1
+kind: PriorityClass
+metadata:
+  name: hotupgrade-operator
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.4.0
+value: 1000000000
+description: For the operator of hotupgrade, without which some pods cannot be created.
+
+---
 # Source: hotupgrade/templates/network-policy.yaml
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -1508,7 +1527,7 @@ spec:
                 description: Pods whose condition Ready is True.
               fallbackRevision:
                 type: string
-                description: The revision to which a rolling update brings the pods; new pods start with it.
+                description: The revision to which a rolling update brings the pods; the pods of its template start with it.
               inFlight:
                 type: array
                 description: UIDs of pods whose hot upgrade has started and not finished; at most 500.
@@ -1541,7 +1560,7 @@ spec:
                 description: Whether the workload has begun a rolling update whose last pod is not ready yet.
               knownTemplate:
                 type: string
-                description: 'If the image is followed: the digest of the last pod template that was seen to roll out or to come hot.'
+                description: The digest of the last pod template that was seen to roll out or to come hot.
               identitySign:
                 type: string
                 description: 'With overlap Auto: where the app was seen to connect, if that forbids a second process.'
@@ -1626,6 +1645,9 @@ spec:
               dataRevision:
                 type: string
                 description: The named version that may have changed the app's data. While there is one, a pod is created only if the operator answers.
+              unrecordedRevision:
+                type: string
+                description: The named version that new pods need, unless the workload's annotation has it. While there is one, a pod is created only if the operator answers.
               image:
                 description: What spec.artifact.source.oci names. Every pod gets this image, also if the tag moves.
                 type: object
@@ -2023,7 +2045,7 @@ spec:
                           maximum: 68719476736
                           description: A larger file is not fetched. The files in an archive may take as much, too.
                     base:
-                      description: 'What a revision was made for: the container''s image, and the digest of the replaced file.'
+                      description: 'What a revision was made for. image: the name of the container''s image. sha256: the digest of the word of the command that the revision replaces, or else of its first word. program: the digest of the image''s file or folder that a named version replaces.'
                       type: object
                       properties:
                         image:
@@ -2032,6 +2054,12 @@ spec:
                         sha256:
                           type: string
                           maxLength: 64
+                        program:
+                          type: string
+                          maxLength: 64
+                    superseded:
+                      type: boolean
+                      description: Whether the newest pod has an image with another program than this one has replaced.
                   required:
                   - revision
               stableImages:
@@ -2995,6 +3023,7 @@ spec:
       nodeSelector:
         kubernetes.io/os: linux
       terminationGracePeriodSeconds: 40  # 10 s for preStop, 30 s to stop
+      priorityClassName: "hotupgrade-operator"
       topologySpreadConstraints:
       - maxSkew: 1
         topologyKey: kubernetes.io/hostname
@@ -3180,8 +3209,8 @@ webhooks:
   matchPolicy: Equivalent
   sideEffects: None
   timeoutSeconds: 10  # a late answer costs every pod
-# A restore creates a ReplicaSet before its Deployment. The operator labels it for admission-restored.yaml,
-# which keeps its pods from the data of a named version. It also scales it down to the pods that are restored
+# A restore creates a ReplicaSet before its Deployment. The operator labels it for admission-version.yaml,
+# which refuses its pods without their named version. It also scales it down to the pods that are restored
 # already, so that it creates none before that policy knows it.
 - name: restore.hotupgrade.io
   admissionReviewVersions: [v1]
@@ -3206,6 +3235,33 @@ webhooks:
       'hotupgrade.io/data-version' in object.metadata.?annotations.orValue({}) &&
       !has(object.metadata.ownerReferences) && object.spec.?replicas.orValue(1) > 0
   failurePolicy: Fail  # nothing is lost: the Deployment creates the ReplicaSet again
+  matchPolicy: Equivalent
+  sideEffects: None
+  timeoutSeconds: 10
+# `kubectl rollout undo` would bring back an earlier record of the named version, or remove it.
+- name: record.hotupgrade.io
+  admissionReviewVersions: [v1]
+  clientConfig:
+    service:
+      name: hotupgrade-operator
+      namespace: "hotupgrade-system"
+      path: /record
+      port: 443
+  rules:
+  - apiGroups: [apps]
+    apiVersions: [v1]
+    operations: [UPDATE]
+    resources: [deployments, statefulsets, daemonsets]
+    scope: Namespaced
+  matchConditions:  # other workloads are never sent to the webhook
+  - name: has-a-hot-upgrade
+    expression: "'hotupgrade.io/name' in object.spec.?template.?metadata.?labels.orValue({})"
+  - name: changes-the-record-with-the-template
+    expression: >-
+      'hotupgrade.io/data-version' in oldObject.metadata.?annotations.orValue({}) &&
+      object.metadata.?annotations[?'hotupgrade.io/data-version'] != oldObject.metadata.annotations[?'hotupgrade.io/data-version'] &&
+      object.spec.template != oldObject.spec.template
+  failurePolicy: Fail  # its new pods would be refused anyway
   matchPolicy: Equivalent
   sideEffects: None
   timeoutSeconds: 10
@@ -3552,9 +3608,8 @@ spec:
 
 ---
 # Source: hotupgrade/templates/admission-data.yaml
-# Only the webhook gives a named version to a new pod, and it fails open. Such a pod would start the older
-# program of its image, on data that the named version may have migrated. So it is not created, and its
-# controller tries again. The policy reads the HotUpgrade, so a user can end this without the operator.
+# Like admission-version.yaml, but for what the status of the HotUpgrade says: for a workload that has no
+# record, such as one of a custom kind, and for an app whose data a named version may have migrated.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -3583,32 +3638,38 @@ spec:
   matchConditions:
   - name: of-this-hot-upgrade
     expression: params != null && object.metadata.labels['hotupgrade.io/name'] == params.metadata.name
-  - name: a-named-version-has-the-data
+  - name: needs-a-named-version
     expression: >-
-      params != null && params.?status.?dataRevision.orValue('') != '' &&
-      has(params.spec.artifact) && params.spec.?handoff.?goBack.orValue('Auto') != 'Always'
-  # Its pods only check images.
+      params != null && has(params.spec.artifact) && (
+      params.?status.?dataRevision.orValue('') != '' ? params.spec.?handoff.?goBack.orValue('Auto') != 'Always' :
+      params.?status.?unrecordedRevision.orValue('') != '' && params.spec.?newPods.?onFetchFailure.orValue('Wait') != 'BootImage')
   - name: not-created-by-the-operator
     expression: request.userInfo.username != 'system:serviceaccount:hotupgrade-system:hotupgrade-operator'
+  - name: not-a-pod-of-the-operator
+    expression: >-
+      request.namespace != 'hotupgrade-system' ||
+      object.?spec.?serviceAccountName.orValue('') != 'hotupgrade-operator'
   variables:
   - name: record
     expression: object.metadata.?annotations[?'hotupgrade.io/injected'].orValue('')
+  - name: wayOut
+    expression: >-
+      params.?status.?dataRevision.orValue('') == '' ?
+      'to start the older program of its image instead, set spec.newPods.onFetchFailure to BootImage in the HotUpgrade' :
+      'the program of its image could damage the newer data; if it can read them, set spec.handoff.goBack to Always in the ' +
+      'HotUpgrade, and remove the annotation hotupgrade.io/data-version from the workload'
   validations:
   - expression: >-
       variables.record != '' && !variables.record.contains('"withoutSpec":true') &&
       !variables.record.contains('"suspended":true')
-    message: >-
-      the operator of hotupgrade cannot give this pod its named version now, and the program of its image
-      could damage the newer data; if that program can read the data, set spec.handoff.goBack to Always
-      in the HotUpgrade
+    message: the operator of hotupgrade cannot give this pod its named version now
+    messageExpression: "'the operator of hotupgrade cannot give this pod its named version now; ' + variables.wayOut"
   # Pods of Jobs and of other workloads rightly get no version. Only the webhook can tell them from
   # those of a ReplicaSet that the Deployment has adopted.
   - expression: >-
       !variables.record.contains('"refused":"') || variables.record.contains('"notMember":true')
-    message: this pod cannot get its named version, and the program of its image could damage the newer data
-    messageExpression: >-
-      'this pod cannot get its named version, and the program of its image could damage the newer data; ' +
-      'remove the cause, or set spec.handoff.goBack to Always in the HotUpgrade: ' + variables.record
+    message: this pod cannot get its named version
+    messageExpression: "'this pod cannot get its named version: ' + variables.record + '; ' + variables.wayOut"
 
 ---
 # Source: hotupgrade/templates/admission-images.yaml
@@ -4101,7 +4162,7 @@ spec:
   - expression: >-
       variables.enabled || !('hotupgrade.io/data-version' in object.metadata.?annotations.orValue({})) ||
       object.metadata.annotations[?'hotupgrade.io/data-version'] == oldObject.metadata.?annotations[?'hotupgrade.io/data-version']
-    message: the operator may name the version of the data only on an enabled workload
+    message: the operator may record a named version only on an enabled workload
   - expression: >-
       object.spec.selector == oldObject.spec.selector &&
       dyn(object.spec).?replicas == dyn(oldObject.spec).?replicas &&
@@ -4126,7 +4187,7 @@ spec:
         key in object.metadata.?labels.orValue({})) &&
       object.metadata.?annotations.orValue({}).all(key,
         key in ['deprecated.daemonset.template.generation', 'hotupgrade.io/hold-state', 'hotupgrade.io/hold-replaced', 'hotupgrade.io/hold-started',
-          'hotupgrade.io/hold-guarded', 'hotupgrade.io/data-version'] ||
+          'hotupgrade.io/hold-guarded', 'hotupgrade.io/data-version', 'hotupgrade.io/pods-retried-at'] ||
         key in oldObject.metadata.?annotations.orValue({}) &&
         object.metadata.annotations[key] == oldObject.metadata.annotations[key] ||
         !key.startsWith('hotupgrade.io/') && key in object.metadata.?annotations.orValue({}) &&
@@ -4275,231 +4336,6 @@ spec:
         old.?resources.?requests.?cpu == container.?resources.?requests.?cpu &&
         old.?resources.?limits.?cpu == container.?resources.?limits.?cpu))
     message: the operator may change only the memory of a container
-
----
-# Source: hotupgrade/templates/admission-restored.yaml
-# admission-data.yaml reads the status of the HotUpgrade, and a restore drops that. Until the operator
-# has written it again, only the annotation of this Deployment says that a named version has the data.
-# The operator then puts the workload's new UID into the annotation, which ends this policy's part.
-# A copied manifest looks the same and may never get a HotUpgrade, so the webhook's answer is enough.
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicy
-metadata:
-  name: hotupgrade-operator-deployment-restored
-  labels:
-    app.kubernetes.io/name: "hotupgrade"
-    app.kubernetes.io/instance: "hotupgrade"
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
-spec:
-  failurePolicy: Ignore  # an error must not keep the pods of other workloads from starting
-  paramKind: {apiVersion: apps/v1, kind: Deployment}
-  matchConstraints:
-    objectSelector:
-      matchExpressions:
-      - {key: hotupgrade.io/name, operator: Exists}
-    resourceRules:
-    - apiGroups: [""]
-      apiVersions: [v1]
-      operations: [CREATE]
-      resources: [pods]
-      scope: Namespaced
-  matchConditions:
-  - name: of-this-workload
-    expression: >-
-      params != null && object.metadata.?ownerReferences.orValue([]).exists(owner,
-      owner.kind == 'ReplicaSet' &&
-      owner.name == params.metadata.name + '-' + object.metadata.labels[?'pod-template-hash'].orValue(''))
-  - name: restored-with-a-named-version
-    expression: >-
-      params != null && 'hotupgrade.io/data-version' in params.metadata.?annotations.orValue({}) &&
-      !params.metadata.annotations['hotupgrade.io/data-version'].contains(params.metadata.uid)
-  # Its dry runs only show what admission makes of a pod.
-  - name: not-created-by-the-operator
-    expression: request.userInfo.username != 'system:serviceaccount:hotupgrade-system:hotupgrade-operator'
-  variables:
-  - name: record
-    expression: object.metadata.?annotations[?'hotupgrade.io/injected'].orValue('')
-  validations:
-  # A webhook that has read the annotation may rightly give no version, for example to a newer image.
-  - expression: >-
-      variables.record.contains('"notMember":true') || variables.record != '' &&
-      !variables.record.contains('"refused":"') && !variables.record.contains('"withoutOwner":true')
-    message: >-
-      this Deployment was restored or copied, and the program of its image could damage the data of a named
-      version; its pods start when the operator of hotupgrade can inject them; if that program can
-      read the data, remove the annotation hotupgrade.io/data-version from the Deployment
-
----
-# Source: hotupgrade/templates/admission-restored.yaml
-# admission-data.yaml reads the status of the HotUpgrade, and a restore drops that. Until the operator
-# has written it again, only the annotation of this ReplicaSet says that a named version has the data.
-# A restore creates it before its Deployment, whose policy applies once that has adopted it.
-# A copied manifest looks the same and may never get a HotUpgrade, so the webhook's answer is enough.
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicy
-metadata:
-  name: hotupgrade-operator-replicaset-restored
-  labels:
-    app.kubernetes.io/name: "hotupgrade"
-    app.kubernetes.io/instance: "hotupgrade"
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
-spec:
-  failurePolicy: Ignore  # an error must not keep the pods of other workloads from starting
-  paramKind: {apiVersion: apps/v1, kind: ReplicaSet}
-  matchConstraints:
-    objectSelector:
-      matchExpressions:
-      - {key: hotupgrade.io/name, operator: Exists}
-    resourceRules:
-    - apiGroups: [""]
-      apiVersions: [v1]
-      operations: [CREATE]
-      resources: [pods]
-      scope: Namespaced
-  matchConditions:
-  - name: of-this-workload
-    expression: >-
-      params != null && object.metadata.?ownerReferences.orValue([]).exists(owner,
-      owner.uid == params.metadata.uid)
-  - name: restored-with-a-named-version
-    expression: >-
-      params != null && 'hotupgrade.io/data-version' in params.metadata.?annotations.orValue({}) &&
-      params.metadata.?ownerReferences.orValue([]).size() == 0
-  # Its dry runs only show what admission makes of a pod.
-  - name: not-created-by-the-operator
-    expression: request.userInfo.username != 'system:serviceaccount:hotupgrade-system:hotupgrade-operator'
-  variables:
-  - name: record
-    expression: object.metadata.?annotations[?'hotupgrade.io/injected'].orValue('')
-  validations:
-  # A webhook that has read the annotation may rightly give no version, for example to a newer image.
-  - expression: >-
-      variables.record.contains('"notMember":true') || variables.record != '' &&
-      !variables.record.contains('"refused":"') && !variables.record.contains('"withoutOwner":true')
-    message: >-
-      this ReplicaSet was restored or copied, and the program of its image could damage the data of a named
-      version; its pods start when the operator of hotupgrade can inject them; if that program can
-      read the data, remove the annotation hotupgrade.io/data-version from the ReplicaSet
-
----
-# Source: hotupgrade/templates/admission-restored.yaml
-# admission-data.yaml reads the status of the HotUpgrade, and a restore drops that. Until the operator
-# has written it again, only the annotation of this StatefulSet says that a named version has the data.
-# The operator then puts the workload's new UID into the annotation, which ends this policy's part.
-# A copied manifest looks the same and may never get a HotUpgrade, so the webhook's answer is enough.
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicy
-metadata:
-  name: hotupgrade-operator-statefulset-restored
-  labels:
-    app.kubernetes.io/name: "hotupgrade"
-    app.kubernetes.io/instance: "hotupgrade"
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
-spec:
-  failurePolicy: Ignore  # an error must not keep the pods of other workloads from starting
-  paramKind: {apiVersion: apps/v1, kind: StatefulSet}
-  matchConstraints:
-    objectSelector:
-      matchExpressions:
-      - {key: hotupgrade.io/name, operator: Exists}
-    resourceRules:
-    - apiGroups: [""]
-      apiVersions: [v1]
-      operations: [CREATE]
-      resources: [pods]
-      scope: Namespaced
-  matchConditions:
-  - name: of-this-workload
-    expression: >-
-      params != null && object.metadata.?ownerReferences.orValue([]).exists(owner,
-      owner.uid == params.metadata.uid)
-  - name: restored-with-a-named-version
-    expression: >-
-      params != null && 'hotupgrade.io/data-version' in params.metadata.?annotations.orValue({}) &&
-      !params.metadata.annotations['hotupgrade.io/data-version'].contains(params.metadata.uid)
-  # Its dry runs only show what admission makes of a pod.
-  - name: not-created-by-the-operator
-    expression: request.userInfo.username != 'system:serviceaccount:hotupgrade-system:hotupgrade-operator'
-  variables:
-  - name: record
-    expression: object.metadata.?annotations[?'hotupgrade.io/injected'].orValue('')
-  validations:
-  # A webhook that has read the annotation may rightly give no version, for example to a newer image.
-  - expression: >-
-      variables.record.contains('"notMember":true') || variables.record != '' &&
-      !variables.record.contains('"refused":"') && !variables.record.contains('"withoutOwner":true')
-    message: >-
-      this StatefulSet was restored or copied, and the program of its image could damage the data of a named
-      version; its pods start when the operator of hotupgrade can inject them; if that program can
-      read the data, remove the annotation hotupgrade.io/data-version from the StatefulSet
-
----
-# Source: hotupgrade/templates/admission-restored.yaml
-# admission-data.yaml reads the status of the HotUpgrade, and a restore drops that. Until the operator
-# has written it again, only the annotation of this DaemonSet says that a named version has the data.
-# The operator then puts the workload's new UID into the annotation, which ends this policy's part.
-# A copied manifest looks the same and may never get a HotUpgrade, so the webhook's answer is enough.
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicy
-metadata:
-  name: hotupgrade-operator-daemonset-restored
-  labels:
-    app.kubernetes.io/name: "hotupgrade"
-    app.kubernetes.io/instance: "hotupgrade"
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
-spec:
-  failurePolicy: Ignore  # an error must not keep the pods of other workloads from starting
-  paramKind: {apiVersion: apps/v1, kind: DaemonSet}
-  matchConstraints:
-    objectSelector:
-      matchExpressions:
-      - {key: hotupgrade.io/name, operator: Exists}
-    resourceRules:
-    - apiGroups: [""]
-      apiVersions: [v1]
-      operations: [CREATE]
-      resources: [pods]
-      scope: Namespaced
-  matchConditions:
-  - name: of-this-workload
-    expression: >-
-      params != null && object.metadata.?ownerReferences.orValue([]).exists(owner,
-      owner.uid == params.metadata.uid)
-  - name: restored-with-a-named-version
-    expression: >-
-      params != null && 'hotupgrade.io/data-version' in params.metadata.?annotations.orValue({}) &&
-      !params.metadata.annotations['hotupgrade.io/data-version'].contains(params.metadata.uid)
-  # Its dry runs only show what admission makes of a pod.
-  - name: not-created-by-the-operator
-    expression: request.userInfo.username != 'system:serviceaccount:hotupgrade-system:hotupgrade-operator'
-  variables:
-  - name: record
-    expression: object.metadata.?annotations[?'hotupgrade.io/injected'].orValue('')
-  validations:
-  # A webhook that has read the annotation may rightly give no version, for example to a newer image.
-  - expression: >-
-      variables.record.contains('"notMember":true') || variables.record != '' &&
-      !variables.record.contains('"refused":"') && !variables.record.contains('"withoutOwner":true')
-    message: >-
-      this DaemonSet was restored or copied, and the program of its image could damage the data of a named
-      version; its pods start when the operator of hotupgrade can inject them; if that program can
-      read the data, remove the annotation hotupgrade.io/data-version from the DaemonSet
 
 ---
 # Source: hotupgrade/templates/admission-routes.yaml
@@ -4826,6 +4662,289 @@ spec:
       size(object.metadata.?finalizers.orValue([])) == 0 &&
       !object.?immutable.orValue(false)
     message: the operator's Secret must not have owners or finalizers, or be immutable
+
+---
+# Source: hotupgrade/templates/admission-version.yaml
+# Only the webhook gives a named version to a new pod, and it fails open. Such a pod would start the older
+# program of its image. So it is not created if this Deployment records a version, and its controller tries
+# again. A user can end this without the operator, which writes the record again when it returns.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: hotupgrade-operator-deployment-version
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.4.0
+spec:
+  failurePolicy: Ignore  # an error must not keep the pods of other workloads from starting
+  paramKind: {apiVersion: apps/v1, kind: Deployment}
+  matchConstraints:
+    objectSelector:
+      matchExpressions:
+      - {key: hotupgrade.io/name, operator: Exists}
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [CREATE]
+      resources: [pods]
+      scope: Namespaced
+  matchConditions:
+  - name: of-this-workload
+    expression: >-
+      params != null && object.metadata.?ownerReferences.orValue([]).exists(owner,
+      owner.kind == 'ReplicaSet' &&
+      owner.name == params.metadata.name + '-' + object.metadata.labels[?'pod-template-hash'].orValue(''))
+  - name: records-a-named-version
+    expression: >-
+      params != null && 'hotupgrade.io/data-version' in params.metadata.?annotations.orValue({})
+  - name: not-created-by-the-operator
+    expression: request.userInfo.username != 'system:serviceaccount:hotupgrade-system:hotupgrade-operator'
+  - name: not-a-pod-of-the-operator
+    expression: >-
+      request.namespace != 'hotupgrade-system' ||
+      object.?spec.?serviceAccountName.orValue('') != 'hotupgrade-operator'
+  variables:
+  - name: record
+    expression: object.metadata.?annotations[?'hotupgrade.io/injected'].orValue('')
+  - name: version  # JSON: objects/records/data_version.py
+    expression: params.metadata.annotations['hotupgrade.io/data-version']
+  - name: mayStartItsImage
+    expression: >-
+      variables.version.contains('"onFetchFailure":"BootImage"') ||
+      variables.version.contains('"superseded":true') &&
+        !object.spec.containers.exists(each, variables.version.contains('"image":"' + each.image + '"')) ||
+      !variables.version.contains('"stable":') && variables.version.contains('"token":"') &&
+        !variables.version.contains('"token":"' + object.metadata.?annotations[?'hotupgrade.io/rolled-for'].orValue('') + '"')
+  validations:
+  - expression: >-
+      variables.mayStartItsImage || variables.record != '' && !variables.record.contains('"withoutOwner":true')
+    message: >-
+      this pod needs a named version, and the operator of hotupgrade does not answer; to start the older
+      program of its image instead, remove the annotation hotupgrade.io/data-version from the Deployment
+  # A webhook that has read the record may rightly give no version, for example to the pod of a Job.
+  - expression: >-
+      variables.mayStartItsImage || !variables.record.contains('"refused":"') || variables.record.contains('"notMember":true')
+    message: this pod needs a named version, and cannot get it
+    messageExpression: >-
+      'this pod needs a named version, and cannot get it; remove the cause, or go back to the program of its image with a ' +
+      'HotUpgrade without spec.artifact: ' + variables.record
+
+---
+# Source: hotupgrade/templates/admission-version.yaml
+# Only the webhook gives a named version to a new pod, and it fails open. Such a pod would start the older
+# program of its image. So it is not created if this ReplicaSet records a version, and its controller tries
+# again. A user can end this without the operator, which writes the record again when it returns.
+# A restore creates it before its Deployment, whose policy applies once that has adopted it.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: hotupgrade-operator-replicaset-version
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.4.0
+spec:
+  failurePolicy: Ignore  # an error must not keep the pods of other workloads from starting
+  paramKind: {apiVersion: apps/v1, kind: ReplicaSet}
+  matchConstraints:
+    objectSelector:
+      matchExpressions:
+      - {key: hotupgrade.io/name, operator: Exists}
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [CREATE]
+      resources: [pods]
+      scope: Namespaced
+  matchConditions:
+  - name: of-this-workload
+    expression: >-
+      params != null && object.metadata.?ownerReferences.orValue([]).exists(owner,
+      owner.uid == params.metadata.uid)
+  - name: records-a-named-version
+    expression: >-
+      params != null && 'hotupgrade.io/data-version' in params.metadata.?annotations.orValue({}) &&
+      params.metadata.?ownerReferences.orValue([]).size() == 0
+  - name: not-created-by-the-operator
+    expression: request.userInfo.username != 'system:serviceaccount:hotupgrade-system:hotupgrade-operator'
+  - name: not-a-pod-of-the-operator
+    expression: >-
+      request.namespace != 'hotupgrade-system' ||
+      object.?spec.?serviceAccountName.orValue('') != 'hotupgrade-operator'
+  variables:
+  - name: record
+    expression: object.metadata.?annotations[?'hotupgrade.io/injected'].orValue('')
+  - name: version  # JSON: objects/records/data_version.py
+    expression: params.metadata.annotations['hotupgrade.io/data-version']
+  - name: mayStartItsImage
+    expression: >-
+      variables.version.contains('"onFetchFailure":"BootImage"') ||
+      variables.version.contains('"superseded":true') &&
+        !object.spec.containers.exists(each, variables.version.contains('"image":"' + each.image + '"')) ||
+      !variables.version.contains('"stable":') && variables.version.contains('"token":"') &&
+        !variables.version.contains('"token":"' + object.metadata.?annotations[?'hotupgrade.io/rolled-for'].orValue('') + '"')
+  validations:
+  - expression: >-
+      variables.mayStartItsImage || variables.record != '' && !variables.record.contains('"withoutOwner":true')
+    message: >-
+      this pod needs a named version, and the operator of hotupgrade does not answer; to start the older
+      program of its image instead, remove the annotation hotupgrade.io/data-version from the ReplicaSet
+  # A webhook that has read the record may rightly give no version, for example to the pod of a Job.
+  - expression: >-
+      variables.mayStartItsImage || !variables.record.contains('"refused":"') || variables.record.contains('"notMember":true')
+    message: this pod needs a named version, and cannot get it
+    messageExpression: >-
+      'this pod needs a named version, and cannot get it; remove the cause, or go back to the program of its image with a ' +
+      'HotUpgrade without spec.artifact: ' + variables.record
+
+---
+# Source: hotupgrade/templates/admission-version.yaml
+# Only the webhook gives a named version to a new pod, and it fails open. Such a pod would start the older
+# program of its image. So it is not created if this StatefulSet records a version, and its controller tries
+# again. A user can end this without the operator, which writes the record again when it returns.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: hotupgrade-operator-statefulset-version
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.4.0
+spec:
+  failurePolicy: Ignore  # an error must not keep the pods of other workloads from starting
+  paramKind: {apiVersion: apps/v1, kind: StatefulSet}
+  matchConstraints:
+    objectSelector:
+      matchExpressions:
+      - {key: hotupgrade.io/name, operator: Exists}
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [CREATE]
+      resources: [pods]
+      scope: Namespaced
+  matchConditions:
+  - name: of-this-workload
+    expression: >-
+      params != null && object.metadata.?ownerReferences.orValue([]).exists(owner,
+      owner.uid == params.metadata.uid)
+  - name: records-a-named-version
+    expression: >-
+      params != null && 'hotupgrade.io/data-version' in params.metadata.?annotations.orValue({})
+  - name: not-created-by-the-operator
+    expression: request.userInfo.username != 'system:serviceaccount:hotupgrade-system:hotupgrade-operator'
+  - name: not-a-pod-of-the-operator
+    expression: >-
+      request.namespace != 'hotupgrade-system' ||
+      object.?spec.?serviceAccountName.orValue('') != 'hotupgrade-operator'
+  variables:
+  - name: record
+    expression: object.metadata.?annotations[?'hotupgrade.io/injected'].orValue('')
+  - name: version  # JSON: objects/records/data_version.py
+    expression: params.metadata.annotations['hotupgrade.io/data-version']
+  - name: mayStartItsImage
+    expression: >-
+      variables.version.contains('"onFetchFailure":"BootImage"') ||
+      variables.version.contains('"superseded":true') &&
+        !object.spec.containers.exists(each, variables.version.contains('"image":"' + each.image + '"')) ||
+      !variables.version.contains('"stable":') && variables.version.contains('"token":"') &&
+        !variables.version.contains('"token":"' + object.metadata.?annotations[?'hotupgrade.io/rolled-for'].orValue('') + '"')
+  validations:
+  - expression: >-
+      variables.mayStartItsImage || variables.record != '' && !variables.record.contains('"withoutOwner":true')
+    message: >-
+      this pod needs a named version, and the operator of hotupgrade does not answer; to start the older
+      program of its image instead, remove the annotation hotupgrade.io/data-version from the StatefulSet
+  # A webhook that has read the record may rightly give no version, for example to the pod of a Job.
+  - expression: >-
+      variables.mayStartItsImage || !variables.record.contains('"refused":"') || variables.record.contains('"notMember":true')
+    message: this pod needs a named version, and cannot get it
+    messageExpression: >-
+      'this pod needs a named version, and cannot get it; remove the cause, or go back to the program of its image with a ' +
+      'HotUpgrade without spec.artifact: ' + variables.record
+
+---
+# Source: hotupgrade/templates/admission-version.yaml
+# Only the webhook gives a named version to a new pod, and it fails open. Such a pod would start the older
+# program of its image. So it is not created if this DaemonSet records a version, and its controller tries
+# again. A user can end this without the operator, which writes the record again when it returns.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: hotupgrade-operator-daemonset-version
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.4.0
+spec:
+  failurePolicy: Ignore  # an error must not keep the pods of other workloads from starting
+  paramKind: {apiVersion: apps/v1, kind: DaemonSet}
+  matchConstraints:
+    objectSelector:
+      matchExpressions:
+      - {key: hotupgrade.io/name, operator: Exists}
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [CREATE]
+      resources: [pods]
+      scope: Namespaced
+  matchConditions:
+  - name: of-this-workload
+    expression: >-
+      params != null && object.metadata.?ownerReferences.orValue([]).exists(owner,
+      owner.uid == params.metadata.uid)
+  - name: records-a-named-version
+    expression: >-
+      params != null && 'hotupgrade.io/data-version' in params.metadata.?annotations.orValue({})
+  - name: not-created-by-the-operator
+    expression: request.userInfo.username != 'system:serviceaccount:hotupgrade-system:hotupgrade-operator'
+  - name: not-a-pod-of-the-operator
+    expression: >-
+      request.namespace != 'hotupgrade-system' ||
+      object.?spec.?serviceAccountName.orValue('') != 'hotupgrade-operator'
+  variables:
+  - name: record
+    expression: object.metadata.?annotations[?'hotupgrade.io/injected'].orValue('')
+  - name: version  # JSON: objects/records/data_version.py
+    expression: params.metadata.annotations['hotupgrade.io/data-version']
+  - name: mayStartItsImage
+    expression: >-
+      variables.version.contains('"onFetchFailure":"BootImage"') ||
+      variables.version.contains('"superseded":true') &&
+        !object.spec.containers.exists(each, variables.version.contains('"image":"' + each.image + '"')) ||
+      !variables.version.contains('"stable":') && variables.version.contains('"token":"') &&
+        !variables.version.contains('"token":"' + object.metadata.?annotations[?'hotupgrade.io/rolled-for'].orValue('') + '"')
+  validations:
+  - expression: >-
+      variables.mayStartItsImage || variables.record != '' && !variables.record.contains('"withoutOwner":true')
+    message: >-
+      this pod needs a named version, and the operator of hotupgrade does not answer; to start the older
+      program of its image instead, remove the annotation hotupgrade.io/data-version from the DaemonSet
+  # A webhook that has read the record may rightly give no version, for example to the pod of a Job.
+  - expression: >-
+      variables.mayStartItsImage || !variables.record.contains('"refused":"') || variables.record.contains('"notMember":true')
+    message: this pod needs a named version, and cannot get it
+    messageExpression: >-
+      'this pod needs a named version, and cannot get it; remove the cause, or go back to the program of its image with a ' +
+      'HotUpgrade without spec.artifact: ' + variables.record
 
 ---
 # Source: hotupgrade/templates/admission-watches.yaml
@@ -5213,92 +5332,6 @@ spec:
   validationActions: [Deny, Audit]
 
 ---
-# Source: hotupgrade/templates/admission-restored.yaml
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
-  name: hotupgrade-operator-deployment-restored
-  labels:
-    app.kubernetes.io/name: "hotupgrade"
-    app.kubernetes.io/instance: "hotupgrade"
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
-spec:
-  policyName: hotupgrade-operator-deployment-restored
-  validationActions: [Deny, Audit]
-  paramRef:
-    selector: {}  # every Deployment of the request's namespace
-    parameterNotFoundAction: Allow
-
----
-# Source: hotupgrade/templates/admission-restored.yaml
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
-  name: hotupgrade-operator-replicaset-restored
-  labels:
-    app.kubernetes.io/name: "hotupgrade"
-    app.kubernetes.io/instance: "hotupgrade"
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
-spec:
-  policyName: hotupgrade-operator-replicaset-restored
-  validationActions: [Deny, Audit]
-  paramRef:
-    selector:  # each selected object costs an evaluation for each new pod, and ReplicaSets are many
-      matchExpressions:
-      - {key: hotupgrade.io/restored, operator: Exists}
-    parameterNotFoundAction: Allow
-
----
-# Source: hotupgrade/templates/admission-restored.yaml
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
-  name: hotupgrade-operator-statefulset-restored
-  labels:
-    app.kubernetes.io/name: "hotupgrade"
-    app.kubernetes.io/instance: "hotupgrade"
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
-spec:
-  policyName: hotupgrade-operator-statefulset-restored
-  validationActions: [Deny, Audit]
-  paramRef:
-    selector: {}  # every StatefulSet of the request's namespace
-    parameterNotFoundAction: Allow
-
----
-# Source: hotupgrade/templates/admission-restored.yaml
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
-  name: hotupgrade-operator-daemonset-restored
-  labels:
-    app.kubernetes.io/name: "hotupgrade"
-    app.kubernetes.io/instance: "hotupgrade"
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
-spec:
-  policyName: hotupgrade-operator-daemonset-restored
-  validationActions: [Deny, Audit]
-  paramRef:
-    selector: {}  # every DaemonSet of the request's namespace
-    parameterNotFoundAction: Allow
-
----
 # Source: hotupgrade/templates/admission-routes.yaml
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -5387,6 +5420,92 @@ metadata:
 spec:
   policyName: hotupgrade-operator-secrets
   validationActions: [Deny, Audit]
+
+---
+# Source: hotupgrade/templates/admission-version.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: hotupgrade-operator-deployment-version
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.4.0
+spec:
+  policyName: hotupgrade-operator-deployment-version
+  validationActions: [Deny, Audit]
+  paramRef:
+    selector: {}  # every Deployment of the request's namespace
+    parameterNotFoundAction: Allow
+
+---
+# Source: hotupgrade/templates/admission-version.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: hotupgrade-operator-replicaset-version
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.4.0
+spec:
+  policyName: hotupgrade-operator-replicaset-version
+  validationActions: [Deny, Audit]
+  paramRef:
+    selector:  # each selected object costs an evaluation for each new pod, and ReplicaSets are many
+      matchExpressions:
+      - {key: hotupgrade.io/restored, operator: Exists}
+    parameterNotFoundAction: Allow
+
+---
+# Source: hotupgrade/templates/admission-version.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: hotupgrade-operator-statefulset-version
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.4.0
+spec:
+  policyName: hotupgrade-operator-statefulset-version
+  validationActions: [Deny, Audit]
+  paramRef:
+    selector: {}  # every StatefulSet of the request's namespace
+    parameterNotFoundAction: Allow
+
+---
+# Source: hotupgrade/templates/admission-version.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: hotupgrade-operator-daemonset-version
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.4.0
+spec:
+  policyName: hotupgrade-operator-daemonset-version
+  validationActions: [Deny, Audit]
+  paramRef:
+    selector: {}  # every DaemonSet of the request's namespace
+    parameterNotFoundAction: Allow
 
 ---
 # Source: hotupgrade/templates/admission-watches.yaml

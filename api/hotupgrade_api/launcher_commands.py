@@ -107,6 +107,8 @@ class StartCommand(Wire, frozen=True, kw_only=True, tag_field="command", tag="st
 
     unless_serving: the sender has seen no process with weight 100 that starts or serves. If there
     is one now, the answer is `Busy`.
+
+    identify_program: the status is to have `base.program`, for which a folder may be hashed.
     """
 
     upgrade: Id
@@ -124,6 +126,7 @@ class StartCommand(Wire, frozen=True, kw_only=True, tag_field="command", tag="st
     pre_stop: list[str] = []
     open_ports: list[int] = []
     unless_serving: bool = False
+    identify_program: bool = False
     v: int = VERSION
 
 

@@ -134,6 +134,8 @@ class HistoryEntry(Wire, frozen=True, kw_only=True):
     time: str = ""
     artifact: Artifact | None = None
     base: Base | None = None
+    superseded: bool = False
+    """Whether the newest pod has an image with another program than this one has replaced."""
 
 
 class RememberedStatus(Wire, frozen=True, kw_only=True):
@@ -164,7 +166,8 @@ class RememberedStatus(Wire, frozen=True, kw_only=True):
     ready_pods: int = 0
     """Pods whose condition Ready is True."""
     fallback_revision: str = ""
-    """The revision to which a rolling update brings the pods; new pods start with it."""
+    """The revision to which a rolling update brings the pods; the pods of its template start with
+    it."""
     in_flight: list[str] = []
     """UIDs of pods whose hot upgrade has started and not finished; at most 500."""
     rolled_token: str = ""
@@ -173,8 +176,7 @@ class RememberedStatus(Wire, frozen=True, kw_only=True):
     awaits_last_pod: bool = False
     """Whether the workload has begun a rolling update whose last pod is not ready yet."""
     known_template: str = ""
-    """If the image is followed: the digest of the last pod template that was seen to roll out or
-    to come hot."""
+    """The digest of the last pod template that was seen to roll out or to come hot."""
     identity_sign: str = ""
     """With overlap Auto: where the app was seen to connect, if that forbids a second process."""
     injection: InjectionStatus = InjectionStatus()
@@ -185,6 +187,9 @@ class RememberedStatus(Wire, frozen=True, kw_only=True):
     data_revision: str = ""
     """The named version that may have changed the app's data. While there is one, a pod is created
     only if the operator answers."""
+    unrecorded_revision: str = ""
+    """The named version that new pods need, unless the workload's annotation has it. While there is
+    one, a pod is created only if the operator answers."""
     image: ResolvedImage = ResolvedImage()
     image_configs: list[ImageConfig] = []
     """Command and stop signal of the images in use, and of five earlier ones."""

@@ -27,7 +27,7 @@ operator:
   resources:
     requests: {cpu: 50m, memory: 128Mi}
     limits: {memory: 512Mi}  # also limits the connections to agents; docs/limits.md
-  priorityClassName: ""
+  priorityClassName: ""  # empty: the chart creates one, above those of apps
   nodeSelector: {kubernetes.io/os: linux}
   tolerations: []
   affinity: {}

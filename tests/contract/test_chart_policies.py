@@ -33,7 +33,7 @@ def test_what_the_operator_may_write_is_confined_by_a_policy_that_is_bound(
         for found in policies
         if resource in found["spec"]["matchConstraints"]["resourceRules"][0]["resources"]
         # These are about the pods of others.
-        and not found["metadata"]["name"].endswith(("-data", "-restored", "-rejected"))
+        and not found["metadata"]["name"].endswith(("-data", "-version", "-rejected"))
     ]
     assert confining
     account = one("ServiceAccount", rendered)["metadata"]["name"]

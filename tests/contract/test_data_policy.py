@@ -56,3 +56,11 @@ def test_pod_waits_until_the_webhook_can_give_it_the_version(record, refused):
 )
 def test_other_pods_start_without_the_operator(case):
     assert not is_refused(**case)
+
+
+def test_version_that_the_workload_does_not_record_needs_the_operator_too():
+    status = msgspec.to_builtins(HotUpgradeStatus(unrecorded_revision="r2"))
+    boots_image = {**GUARDED["spec"], "newPods": {"onFetchFailure": "BootImage"}}
+    assert is_refused(status=status)
+    assert not is_refused(status=status, spec=boots_image)
+    assert is_refused(spec=boots_image), "the image's program could damage the data"

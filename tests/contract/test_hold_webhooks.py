@@ -3,7 +3,7 @@
 import pytest
 
 from hotupgrade_operator.admission.holds.controller_webhook import DELETE_SECONDS
-from hotupgrade_operator.admission.webhook import RECREATE_PATH, RESTORE_PATH
+from hotupgrade_operator.admission.webhook import RECORD_PATH, RECREATE_PATH, RESTORE_PATH
 from hotupgrade_operator.objects.records import data_version
 from tests.admission import Policy, Request
 from tests.contract.rendered_chart import HOT, OPERATOR
@@ -34,7 +34,7 @@ def test_the_operator_is_asked_about_its_own_pod_only_in_a_dry_run():
 
 
 def test_only_new_workloads_with_a_hot_upgrade_are_sent_and_none_needs_the_operator():
-    _, hook, _ = one("MutatingWebhookConfiguration", objects())["webhooks"]
+    _, hook, *_ = one("MutatingWebhookConfiguration", objects())["webhooks"]
     spec = hook | {"validations": [{"expression": "false", "message": "called"}]}
     calls = Policy({"spec": spec | {"matchConstraints": {"resourceRules": hook["rules"]}}}).refusals
     enabled = {"spec": {"template": {"metadata": {"labels": HOT}}}}
@@ -47,8 +47,8 @@ def test_only_new_workloads_with_a_hot_upgrade_are_sent_and_none_needs_the_opera
     )
 
 
-def test_only_a_restored_replica_set_with_data_needs_the_operator():
-    *others, hook = one("MutatingWebhookConfiguration", objects())["webhooks"]
+def test_only_a_restored_replica_set_with_a_named_version_needs_the_operator():
+    *others, hook, _ = one("MutatingWebhookConfiguration", objects())["webhooks"]
     assert {each["failurePolicy"] for each in others} == {"Ignore"}
     assert hook["failurePolicy"] == "Fail"
     assert hook["clientConfig"]["service"]["path"] == RESTORE_PATH
@@ -64,3 +64,25 @@ def test_only_a_restored_replica_set_with_data_needs_the_operator():
     assert not is_called()
     assert not is_called(0, annotations=notes)
     assert not is_called(annotations=notes, ownerReferences=[{"kind": "Deployment"}])
+
+
+def test_only_an_edit_of_both_template_and_record_needs_the_operator():
+    *_, hook = one("MutatingWebhookConfiguration", objects())["webhooks"]
+    assert (hook["failurePolicy"], hook["clientConfig"]["service"]["path"]) == ("Fail", RECORD_PATH)
+    spec = hook | {"validations": [{"expression": "false", "message": "called"}]}
+    calls = Policy({"spec": spec | {"matchConstraints": {"resourceRules": hook["rules"]}}}).refusals
+
+    def workload(record, image="web:1", labels=HOT):
+        template = {"metadata": {"labels": labels}, "spec": {"containers": [{"image": image}]}}
+        metadata = {"annotations": {data_version.ANNOTATION: record}} if record else {}
+        return {"metadata": metadata, "spec": {"template": template}}
+
+    def is_called(new, old="second"):
+        return bool(calls(Request("alice", "default", new, workload(old))))
+
+    assert is_called(workload("first", "web:0"))
+    assert is_called(workload("", "web:0"))
+    assert not is_called(workload("second", "web:0"))
+    assert not is_called(workload("")), "the way out needs no operator"
+    assert not is_called(workload("", labels={}))
+    assert not is_called(workload("first", "web:0"), old="")

@@ -1,12 +1,12 @@
-"""The policies that read a workload, so that no old version opens newer data while the webhook does
-not answer."""
+"""The policies that read a workload, so that no wrong version starts while no webhook answers."""
 
 import msgspec
 import pytest
 
 from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.injection_record import InjectionRecord
-from hotupgrade_api.resource import ANNOTATION_INJECTED, LABEL_NAME
+from hotupgrade_api.launcher_status import Base
+from hotupgrade_api.resource import ANNOTATION_INJECTED, ANNOTATION_ROLLED, LABEL_NAME
 from hotupgrade_operator.objects.records import data_version
 from hotupgrade_operator.objects.records.hold import ANNOTATION_GUARDED
 from tests.admission import Request
@@ -26,43 +26,66 @@ def pod(kind, image="web:1", name="web-0"):
     return changed(made, name=name, ownerReferences=[owner])
 
 
-def is_refused_after_restore(kind, record=None, written_for="former", by=CONTROLLER, **metadata):
-    note = data_version.encode(data_version.DataVersion("h", written_for, BootConfig()))
+NAMED = BootConfig(revision="r2", base=Base(image="web:1"))
+
+
+def is_refused(kind, record=None, version=None, by=CONTROLLER, made=None, **metadata):
+    note = data_version.encode(data_version.DataVersion("h", "u", **version or {"stable": NAMED}))
     own = {"name": "web", "uid": "u", "annotations": {data_version.ANNOTATION: note}}
-    made = pod(kind)
+    made = made or pod(kind)
     if record:
         text = msgspec.json.encode(record).decode()
         made = changed(made, annotations={ANNOTATION_INJECTED: text})
-    if metadata.get("uid"):
-        made["metadata"]["ownerReferences"][0]["uid"] = metadata["uid"]
-    request = Request(by, "default", made, None, {"metadata": own | metadata})
-    return bool(policy(f"{kind.lower()}-restored").refusals(request))
+    namespace = made["metadata"].get("namespace", "default")
+    request = Request(by, namespace, made, None, {"metadata": own | metadata})
+    return bool(policy(f"{kind.lower()}-version").refusals(request))
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_pod_of_a_restored_workload_needs_a_webhook_that_has_read_the_workload(kind):
-    assert is_refused_after_restore(kind)
-    assert is_refused_after_restore(kind, InjectionRecord(container="web", without_owner=True))
-    assert is_refused_after_restore(kind, InjectionRecord(refused="a LimitRange is too low"))
-    assert not is_refused_after_restore(kind, InjectionRecord(container="web", revision="r2"))
-    assert not is_refused_after_restore(kind, annotations={})
-    assert not is_refused_after_restore(kind, by=OPERATOR)
-
-
-@pytest.mark.parametrize("kind", ["Deployment", "StatefulSet", "DaemonSet"])
-def test_refusal_ends_when_the_workload_is_taken_over(kind):
-    assert not is_refused_after_restore(kind, written_for="uid-2", uid="uid-2")
+def test_pod_with_a_named_version_needs_a_webhook_that_has_read_the_workload(kind):
+    assert is_refused(kind)
+    assert is_refused(kind, InjectionRecord(container="web", without_owner=True))
+    assert is_refused(kind, InjectionRecord(refused="a LimitRange is too low"))
+    assert not is_refused(kind, InjectionRecord(container="web", revision="r2"))
+    assert not is_refused(kind, annotations={})
+    assert not is_refused(kind, by=OPERATOR)
 
 
 def test_adopted_replica_set_is_left_to_the_policy_of_its_deployment():
     owner = {"kind": "Deployment", "name": "web", "uid": "d"}
-    assert not is_refused_after_restore("ReplicaSet", ownerReferences=[owner])
+    assert not is_refused("ReplicaSet", ownerReferences=[owner])
 
 
 @pytest.mark.parametrize("kind", KINDS)
 def test_copy_starts_with_another_image_or_name(kind):
-    assert not is_refused_after_restore(kind, InjectionRecord(container="web", without_spec=True))
-    assert not is_refused_after_restore(kind, InjectionRecord(refused="other", not_member=True))
+    assert not is_refused(kind, InjectionRecord(container="web", without_spec=True))
+    assert not is_refused(kind, InjectionRecord(refused="other", not_member=True))
+
+
+@pytest.mark.parametrize(
+    ("version", "image", "token", "refused"),
+    [
+        ({"stable": BootConfig(revision="r2", on_fetch_failure="BootImage")}, "web:1", "", False),
+        ({"stable": NAMED}, "web:1-patched", "", True),
+        ({"stable": NAMED, "superseded": True}, "web:10", "", False),
+        ({"stable": NAMED, "superseded": True}, "web:1", "", True),
+        ({"started": NAMED, "token": "r2.h.1"}, "web:1", "", False),
+        ({"started": NAMED, "token": "r2.h.1"}, "web:1", "r2.h.1", True),
+        ({"started": NAMED, "token": "r2.h.1", "stable": NAMED}, "web:1", "", True),
+        ({"started": NAMED}, "web:1", "", True),
+    ],
+)
+def test_only_a_pod_that_may_need_the_version_is_refused(version, image, token, refused):
+    made = pod("Deployment", image)
+    made = changed(made, annotations={ANNOTATION_ROLLED: token}) if token else made
+    assert is_refused("Deployment", version=version, made=made) == refused
+
+
+def test_pods_of_the_operator_are_never_refused():
+    *_, namespace, account = OPERATOR.split(":")
+    made = changed(pod("Deployment"), "spec", serviceAccountName=account)
+    assert not is_refused("Deployment", made=changed(made, namespace=namespace))
+    assert is_refused("Deployment", made=made)
 
 
 def rolled_back(image="web:2", guarded=True, **spec):

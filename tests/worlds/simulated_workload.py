@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 
 import msgspec
 
+from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.revision import revision_of
 from hotupgrade_demo.object_store import merge
 from hotupgrade_operator.admission.injection.boot_config import boot_config
@@ -130,7 +131,12 @@ class SimulatedWorkload(SimulatedPods):
         """The new pod starts with what the webhook gives it."""
         self.created_pods += 1
         name = f"new-{self.created_pods}.{self.seen.workload.token}"
-        boot = boot_config(self.seen.spec, self.seen.status, self.seen.generation, self.image)
+        seen = self.seen
+        boot = boot_config(
+            seen.spec, seen.status, seen.generation, self.image, token=seen.workload.token
+        )
+        if boot.base.image not in ("", self.image):  # each image has another program here
+            boot = BootConfig()
         new = msgspec.structs.replace(pod(name, self.image), created=format_time(self.now))
         assert new.agent is not None
         agent = msgspec.structs.replace(

@@ -4,6 +4,17 @@
   expression: request.userInfo.username == 'system:serviceaccount:{{ .Release.Namespace }}:{{ include "hotupgrade.serviceAccount" . }}'
 {{- end }}
 
+{{/* For policies that refuse pods while no operator answers. Its own pods must always start, and those
+that it creates only check images or show what admission makes of a pod. */}}
+{{- define "hotupgrade.notOfTheOperator" -}}
+- name: not-created-by-the-operator
+  expression: request.userInfo.username != 'system:serviceaccount:{{ .Release.Namespace }}:{{ include "hotupgrade.serviceAccount" . }}'
+- name: not-a-pod-of-the-operator
+  expression: >-
+    request.namespace != '{{ .Release.Namespace }}' ||
+    object.?spec.?serviceAccountName.orValue('') != '{{ include "hotupgrade.serviceAccount" . }}'
+{{- end }}
+
 {{/* The argument names the subresource in the message. */}}
 {{- define "hotupgrade.noSubresource" -}}
 - expression: "!has(request.subResource) || request.subResource == ''"

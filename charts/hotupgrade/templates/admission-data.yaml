@@ -1,6 +1,5 @@
-# Only the webhook gives a named version to a new pod, and it fails open. Such a pod would start the older
-# program of its image, on data that the named version may have migrated. So it is not created, and its
-# controller tries again. The policy reads the HotUpgrade, so a user can end this without the operator.
+# Like admission-version.yaml, but for what the status of the HotUpgrade says: for a workload that has no
+# record, such as one of a custom kind, and for an app whose data a named version may have migrated.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -26,32 +25,33 @@ spec:
   matchConditions:
   - name: of-this-hot-upgrade
     expression: params != null && object.metadata.labels['hotupgrade.io/name'] == params.metadata.name
-  - name: a-named-version-has-the-data
+  - name: needs-a-named-version
     expression: >-
-      params != null && params.?status.?dataRevision.orValue('') != '' &&
-      has(params.spec.artifact) && params.spec.?handoff.?goBack.orValue('Auto') != 'Always'
-  # Its pods only check images.
-  - name: not-created-by-the-operator
-    expression: request.userInfo.username != 'system:serviceaccount:{{ .Release.Namespace }}:{{ include "hotupgrade.serviceAccount" . }}'
+      params != null && has(params.spec.artifact) && (
+      params.?status.?dataRevision.orValue('') != '' ? params.spec.?handoff.?goBack.orValue('Auto') != 'Always' :
+      params.?status.?unrecordedRevision.orValue('') != '' && params.spec.?newPods.?onFetchFailure.orValue('Wait') != 'BootImage')
+  {{- include "hotupgrade.notOfTheOperator" . | nindent 2 }}
   variables:
   - name: record
     expression: object.metadata.?annotations[?'hotupgrade.io/injected'].orValue('')
+  - name: wayOut
+    expression: >-
+      params.?status.?dataRevision.orValue('') == '' ?
+      'to start the older program of its image instead, set spec.newPods.onFetchFailure to BootImage in the HotUpgrade' :
+      'the program of its image could damage the newer data; if it can read them, set spec.handoff.goBack to Always in the ' +
+      'HotUpgrade, and remove the annotation hotupgrade.io/data-version from the workload'
   validations:
   - expression: >-
       variables.record != '' && !variables.record.contains('"withoutSpec":true') &&
       !variables.record.contains('"suspended":true')
-    message: >-
-      the operator of hotupgrade cannot give this pod its named version now, and the program of its image
-      could damage the newer data; if that program can read the data, set spec.handoff.goBack to Always
-      in the HotUpgrade
+    message: the operator of hotupgrade cannot give this pod its named version now
+    messageExpression: "'the operator of hotupgrade cannot give this pod its named version now; ' + variables.wayOut"
   # Pods of Jobs and of other workloads rightly get no version. Only the webhook can tell them from
   # those of a ReplicaSet that the Deployment has adopted.
   - expression: >-
       !variables.record.contains('"refused":"') || variables.record.contains('"notMember":true')
-    message: this pod cannot get its named version, and the program of its image could damage the newer data
-    messageExpression: >-
-      'this pod cannot get its named version, and the program of its image could damage the newer data; ' +
-      'remove the cause, or set spec.handoff.goBack to Always in the HotUpgrade: ' + variables.record
+    message: this pod cannot get its named version
+    messageExpression: "'this pod cannot get its named version: ' + variables.record + '; ' + variables.wayOut"
 ---
 {{ include "hotupgrade.binding" (dict "root" . "policy" "data") }}
   paramRef:

@@ -181,7 +181,7 @@ spec:
   - expression: >-
       variables.enabled || !('hotupgrade.io/data-version' in object.metadata.?annotations.orValue({})) ||
       object.metadata.annotations[?'hotupgrade.io/data-version'] == oldObject.metadata.?annotations[?'hotupgrade.io/data-version']
-    message: the operator may name the version of the data only on an enabled workload
+    message: the operator may record a named version only on an enabled workload
   - expression: >-
       object.spec.selector == oldObject.spec.selector &&
       dyn(object.spec).?replicas == dyn(oldObject.spec).?replicas &&
@@ -206,7 +206,7 @@ spec:
         key in object.metadata.?labels.orValue({})) &&
       object.metadata.?annotations.orValue({}).all(key,
         key in ['deprecated.daemonset.template.generation', 'hotupgrade.io/hold-state', 'hotupgrade.io/hold-replaced', 'hotupgrade.io/hold-started',
-          'hotupgrade.io/hold-guarded', 'hotupgrade.io/data-version'] ||
+          'hotupgrade.io/hold-guarded', 'hotupgrade.io/data-version', 'hotupgrade.io/pods-retried-at'] ||
         key in oldObject.metadata.?annotations.orValue({}) &&
         object.metadata.annotations[key] == oldObject.metadata.annotations[key] ||
         {{- include "hotupgrade.ofAWebhook" "variables.enabled" | nindent 8 }}) &&

@@ -1417,7 +1417,7 @@ spec:
                 description: Pods whose condition Ready is True.
               fallbackRevision:
                 type: string
-                description: The revision to which a rolling update brings the pods; new pods start with it.
+                description: The revision to which a rolling update brings the pods; the pods of its template start with it.
               inFlight:
                 type: array
                 description: UIDs of pods whose hot upgrade has started and not finished; at most 500.
@@ -1450,7 +1450,7 @@ spec:
                 description: Whether the workload has begun a rolling update whose last pod is not ready yet.
               knownTemplate:
                 type: string
-                description: 'If the image is followed: the digest of the last pod template that was seen to roll out or to come hot.'
+                description: The digest of the last pod template that was seen to roll out or to come hot.
               identitySign:
                 type: string
                 description: 'With overlap Auto: where the app was seen to connect, if that forbids a second process.'
@@ -1535,6 +1535,9 @@ spec:
               dataRevision:
                 type: string
                 description: The named version that may have changed the app's data. While there is one, a pod is created only if the operator answers.
+              unrecordedRevision:
+                type: string
+                description: The named version that new pods need, unless the workload's annotation has it. While there is one, a pod is created only if the operator answers.
               image:
                 description: What spec.artifact.source.oci names. Every pod gets this image, also if the tag moves.
                 type: object
@@ -1932,7 +1935,7 @@ spec:
                           maximum: 68719476736
                           description: A larger file is not fetched. The files in an archive may take as much, too.
                     base:
-                      description: 'What a revision was made for: the container''s image, and the digest of the replaced file.'
+                      description: 'What a revision was made for. image: the name of the container''s image. sha256: the digest of the word of the command that the revision replaces, or else of its first word. program: the digest of the image''s file or folder that a named version replaces.'
                       type: object
                       properties:
                         image:
@@ -1941,6 +1944,12 @@ spec:
                         sha256:
                           type: string
                           maxLength: 64
+                        program:
+                          type: string
+                          maxLength: 64
+                    superseded:
+                      type: boolean
+                      description: Whether the newest pod has an image with another program than this one has replaced.
                   required:
                   - revision
               stableImages:

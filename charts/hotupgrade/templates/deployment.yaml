@@ -32,9 +32,7 @@ spec:
       dnsPolicy: ClusterFirstWithHostNet
       {{- end }}
       terminationGracePeriodSeconds: 40  # 10 s for preStop, 30 s to stop
-      {{- with .Values.operator.priorityClassName }}
-      priorityClassName: {{ quote . }}
-      {{- end }}
+      priorityClassName: {{ .Values.operator.priorityClassName | default (include "hotupgrade.operator" .) | quote }}
       topologySpreadConstraints:
       - maxSkew: 1
         topologyKey: kubernetes.io/hostname

@@ -143,8 +143,8 @@ webhooks:
   matchPolicy: Equivalent
   sideEffects: None
   timeoutSeconds: 10  # a late answer costs every pod
-# A restore creates a ReplicaSet before its Deployment. The operator labels it for admission-restored.yaml,
-# which keeps its pods from the data of a named version. It also scales it down to the pods that are restored
+# A restore creates a ReplicaSet before its Deployment. The operator labels it for admission-version.yaml,
+# which refuses its pods without their named version. It also scales it down to the pods that are restored
 # already, so that it creates none before that policy knows it.
 - name: restore.hotupgrade.io
   admissionReviewVersions: [v1]
@@ -172,6 +172,36 @@ webhooks:
       'hotupgrade.io/data-version' in object.metadata.?annotations.orValue({}) &&
       !has(object.metadata.ownerReferences) && object.spec.?replicas.orValue(1) > 0
   failurePolicy: Fail  # nothing is lost: the Deployment creates the ReplicaSet again
+  matchPolicy: Equivalent
+  sideEffects: None
+  timeoutSeconds: 10
+# `kubectl rollout undo` would bring back an earlier record of the named version, or remove it.
+- name: record.hotupgrade.io
+  admissionReviewVersions: [v1]
+  clientConfig:
+    service:
+      name: {{ include "hotupgrade.operator" . }}
+      namespace: {{ .Release.Namespace | quote }}
+      path: /record
+      port: 443
+  rules:
+  - apiGroups: [apps]
+    apiVersions: [v1]
+    operations: [UPDATE]
+    resources: [deployments, statefulsets, daemonsets]
+    scope: Namespaced
+  {{- if .Values.namespaces }}
+  namespaceSelector: {{ include "hotupgrade.namespaceSelector" . }}
+  {{- end }}
+  matchConditions:  # other workloads are never sent to the webhook
+  - name: has-a-hot-upgrade
+    expression: "'hotupgrade.io/name' in object.spec.?template.?metadata.?labels.orValue({})"
+  - name: changes-the-record-with-the-template
+    expression: >-
+      'hotupgrade.io/data-version' in oldObject.metadata.?annotations.orValue({}) &&
+      object.metadata.?annotations[?'hotupgrade.io/data-version'] != oldObject.metadata.annotations[?'hotupgrade.io/data-version'] &&
+      object.spec.template != oldObject.spec.template
+  failurePolicy: Fail  # its new pods would be refused anyway
   matchPolicy: Equivalent
   sideEffects: None
   timeoutSeconds: 10

@@ -13,7 +13,6 @@ from hotupgrade_operator.for_plugin.objects import (
     HoldState,
     Object,
     Workload,
-    data_version,
     follows_workload,
 )
 from hotupgrade_operator.for_plugin.selectors import Labels, Selection
@@ -37,12 +36,8 @@ def release_problem(workload: Workload, found: HotUpgrade | None, pods: Sequence
             "an image that has this version"
         )
     # A deletion or a restore of the HotUpgrade drops its status, but this stays on the workload.
-    if (data := workload.data_version) and (newest := data.started or data.stable):
-        return (
-            f"version {newest.version or newest.revision} may have migrated the data, and new pods "
-            "would run the program of their image: first roll out an image that has this version; "
-            f"then remove the annotation {data_version.ANNOTATION}, if it is still there"
-        )
+    if workload.data_version and (why := workload.data_version.why_needed):
+        return why
     if found and (why := _other_image(workload, found)):
         return f"new pods would not get what serves now: {why}"
     return _may_begin(found) if found else ""

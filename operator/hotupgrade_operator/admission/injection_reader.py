@@ -11,7 +11,7 @@ import msgspec
 
 from hotupgrade_api import clock
 from hotupgrade_api.boot_config import BootConfig
-from hotupgrade_api.handoff import GoBack, Overlap
+from hotupgrade_api.handoff import Overlap
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.spec import HotUpgradeSpec, WorkloadRef
 from hotupgrade_operator.admission.holds.recreated_workload import ExistingPod
@@ -19,6 +19,7 @@ from hotupgrade_operator.admission.injection import eligibility, twin_container
 from hotupgrade_operator.admission.injection.boot_config import (
     boot_config,
     started_in,
+    token_of_template,
     unknown_to_status,
 )
 from hotupgrade_operator.admission.injection.inputs import NO_RESTART, Injection
@@ -39,6 +40,7 @@ from hotupgrade_operator.release.model.image_source import follows_workload
 from hotupgrade_operator.release.model.image_view import ImageView
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import UNREAD
+from hotupgrade_operator.release.model.revisions import stable
 from hotupgrade_operator.release.validation.spec import spec_problem
 from hotupgrade_operator.release.validation.workload import APPS, workload_problem
 from hotupgrade_operator.release.wanted.spec_in_force import accepted_spec
@@ -83,6 +85,11 @@ class InjectionReader:
             self._ending_pod(key, found.spec, status),
         )
         noted = next((each.data_version for each in owners if each and each.found), None)
+        if resource is None and noted and noted.spec:
+            # The record is that of the pod's own workload, whatever a copy of that is called.
+            spec = msgspec.structs.replace(noted.spec, workload_ref=UNREAD.workload_ref)
+            images = replace(found.images, configs=tuple(noted.images))
+            found = replace(found, spec=spec, images=images)
         restored = unknown_to_status(noted, status, pod, eligibility.app_image(pod, found.spec))
         ref = found.spec.workload_ref
         return replace(
@@ -108,10 +115,9 @@ class InjectionReader:
     async def _owners(
         self, namespace: str, spec: HotUpgradeSpec, status: HotUpgradeStatus, pod: dict[str, Any]
     ) -> list[Workload | None]:
-        """Reads the workloads that may know a named version, because a restored HotUpgrade has no
-        status, or comes later. A workload that cannot be read is None."""
-        may_go_back = spec.handoff.go_back is GoBack.ALWAYS
-        if follows_workload(spec.artifact) or may_go_back or status.data_revision:
+        """Reads the workloads that may know a named version, because the HotUpgrade may be
+        deleted, or be restored without its status. A workload that cannot be read is None."""
+        if follows_workload(spec.artifact) or status.data_revision or stable(status).artifact:
             return []
         read = partial(self._cluster.workloads.read_uncached, namespace)
         return await asyncio.gather(
@@ -181,7 +187,8 @@ class InjectionReader:
             uid, restart = resource.metadata.uid, status.restart
             suspended, sign = status.injection.problem, status.identity_sign
             generation = resource.metadata.generation
-            boot = boot_config(spec, status, generation, eligibility.app_image(pod, spec), started)
+            image, token = eligibility.app_image(pod, spec), token_of_template(pod)
+            boot = boot_config(spec, status, generation, image, started, token)
         return Injection(
             uid=uid,
             spec=spec,

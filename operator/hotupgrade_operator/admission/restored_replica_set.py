@@ -1,8 +1,8 @@
-"""Answers for a restored ReplicaSet whose data a named version has changed.
+"""Answers for a restored ReplicaSet that records a named version.
 
 A restore creates the pods, then the ReplicaSet, and then the Deployment. A new pod whose injection
-fails would start its image's older program on the data. So the ReplicaSet gets a label, by which
-the chart's admission-restored.yaml finds it. That policy reads a cache, which may lack a new
+fails would start its image's older program. So the ReplicaSet gets a label, by which
+the chart's admission-version.yaml finds it. That policy reads a cache, which may lack a new
 ReplicaSet for a moment. So it is also scaled down to the pods that it adopts, and creates none at
 once. With a lower size it would delete restored pods, perhaps while Velero still fills their
 volumes. The Deployment later adopts the ReplicaSet, and scales it up.

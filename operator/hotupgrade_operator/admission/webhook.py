@@ -16,7 +16,7 @@ from aiohttp.typedefs import Handler
 from hotupgrade_api import clock, tls
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.resource import LABEL_NAME
-from hotupgrade_operator.admission import admission_review
+from hotupgrade_operator.admission import admission_review, kept_record
 from hotupgrade_operator.admission.admission_review import Name, Request
 from hotupgrade_operator.admission.holds.controller_webhook import ControllerWebhook
 from hotupgrade_operator.admission.holds.recreated_workload import RecreationWebhook
@@ -42,7 +42,7 @@ from hotupgrade_operator.runtime.settings import Settings
 log = logging.getLogger("hotupgrade.operator")
 
 PATH, HOLD_PATH, CONTROLLERS_PATH = "/inject", "/hold", "/controllers"
-RECREATE_PATH, RESTORE_PATH = "/recreate", "/restore"
+RECREATE_PATH, RESTORE_PATH, RECORD_PATH = "/recreate", "/restore", "/record"
 MAX_BODY_BYTES = 8 << 20
 MAX_CONNECTIONS = 250  # 300 kB each; an API server creates up to 200 pods at a time
 MAX_MEMORY_BYTES = 192 << 20  # for 200 reviews of large pods; a usual one counts with 100 kB
@@ -92,6 +92,7 @@ class Webhook:
             web.post(CONTROLLERS_PATH, self._controllers.review),
             web.post(RECREATE_PATH, self._recreations.review),
             web.post(RESTORE_PATH, self._restores.review),
+            web.post(RECORD_PATH, kept_record.review),
         ]
 
     async def start(self) -> HttpServer:

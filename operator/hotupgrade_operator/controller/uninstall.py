@@ -81,6 +81,11 @@ async def blockers(api: client.ApiClient, settings: Settings, namespace: str) ->
                 why = HELD_AUTOSCALER
             if why:
                 found.append(f"{'/'.join(key)}: {why}")
+        for own, ref in await cluster.list_named(namespace):
+            workload = await cluster.workloads.read_uncached(own, ref)
+            is_orphan = workload.hot_upgrade and (own, workload.hot_upgrade) not in hot_upgrades
+            if is_orphan and workload.data_version and (why := workload.data_version.why_needed):
+                found.append(f"{ref.kind} {own}/{ref.name}: {why}")
         found += [f"pod {'/'.join(pod.key)}: {ENLARGED}" for pod in pods.enlarged()]
         found += [f"pod {'/'.join(pod.key)}: {DETACHED}" for pod in pods.detached()]
     finally:

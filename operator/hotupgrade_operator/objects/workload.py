@@ -40,6 +40,7 @@ class Workload:
     hot_upgrade: str = ""  # that its rollout is held for, or else that its pod template names
     settings_digest: str = ""  # of its template's variables and checksums
     template_digest: str = ""
+    own_template_digest: str = ""  # without the token, which the operator writes
     # Of a StatefulSet: the label of pods with its template, once its controller has seen that.
     update_revision: str = ""
     generation: int = 0
@@ -75,6 +76,11 @@ class Workload:
     @property
     def held(self) -> bool:
         return self.hold.state.is_held
+
+    @property
+    def is_staged(self) -> bool:
+        """Returns whether new pods may get an earlier template, until a user goes on."""
+        return bool(self.spec.paused or self.spec.update_strategy.rolling_update.partition)
 
     @property
     def min_ready_seconds(self) -> int:

@@ -130,9 +130,16 @@ def read_spec(spec: Object) -> Workload:
             },
             settings_digest=settings_digest({"metadata": {}, **spec["template"]}),
             template_digest=digest_without_image({"metadata": {}, **spec["template"]}, ""),
+            own_template_digest=digest_without_image(_without_token(spec["template"]), ""),
         )
     except (msgspec.ValidationError, *WRONG_TYPE):
         return Workload(spec=_basic_spec(spec), is_unreadable=True)
+
+
+def _without_token(template: Object) -> Object:
+    metadata = template.get("metadata") or {}
+    notes = {k: v for k, v in (metadata.get("annotations") or {}).items() if k != ANNOTATION_ROLLED}
+    return {**template, "metadata": {**metadata, "annotations": notes}}
 
 
 def _basic_spec(spec: Object) -> WorkloadSpec:

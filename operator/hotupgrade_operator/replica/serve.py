@@ -18,6 +18,7 @@ from typing import Any
 from kubernetes.aio import client
 
 from hotupgrade_api import clock
+from hotupgrade_operator.admission import refused_pods
 from hotupgrade_operator.admission.webhook import Webhook
 from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.api.configuration import (
@@ -36,7 +37,7 @@ from hotupgrade_operator.replica.leader_election import Lease
 from hotupgrade_operator.runtime import memory, metrics, metrics_server, open_files
 from hotupgrade_operator.runtime.precedence import Precedence
 from hotupgrade_operator.runtime.settings import Settings
-from hotupgrade_operator.runtime.tasks import run_in_loop, run_until_one_ends
+from hotupgrade_operator.runtime.tasks import cancel_all, run_in_loop, run_until_one_ends
 
 log = logging.getLogger("hotupgrade.operator")
 
@@ -125,6 +126,8 @@ async def _serve(settings: Settings, stopped: Future[None], reconcile: Reconcile
             webhook = Webhook(cluster, settings, precedence)
             certificates.subscribe(webhook.set_identity)
             stack.push_async_callback((await webhook.start()).cleanup)
+            retries = asyncio.create_task(refused_pods.retry(cluster, settings.served_namespaces))
+            stack.push_async_callback(cancel_all, [retries])
         readiness = metrics_server.Readiness()
         serving = await metrics_server.serve(
             settings.bind_address, settings.metrics_port, readiness

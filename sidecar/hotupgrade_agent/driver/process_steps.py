@@ -18,7 +18,7 @@ from hotupgrade_agent.store import Store
 from hotupgrade_agent.stored_settings import is_lost
 from hotupgrade_agent.upgrade import events, stop_first
 from hotupgrade_agent.upgrade.events import Event, Fact
-from hotupgrade_agent.upgrade.failure import Failed, check_base, conflict
+from hotupgrade_agent.upgrade.failure import Failed, check_base, check_image, conflict
 from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_agent.upgrade.next_action import next_action, serving_process, unfinished_upgrade
 from hotupgrade_agent.upgrade.start_times import first_listener_due, listen_timeout
@@ -50,7 +50,7 @@ class ProcessSteps:
 
     async def start(self, journal: Journal, status: LauncherStatus) -> Event:
         command = journal.command
-        check_base(command.expected_base, status.base.image)
+        check_image(command.expected_base, status.base)
         if command.stop_first is None:
             await self._await_listener(journal, status)
         if command.stop_first is None and command.handoff.checks_overlap:
@@ -71,7 +71,7 @@ class ProcessSteps:
         if record is not None and record.program.file:
             self.store.write_revision(msgspec.structs.replace(record, base=status.base))
         # Only now does the launcher know which file is replaced, and its digest.
-        check_base(command.expected_base, status.base.image, status.base.sha256)
+        check_base(command.expected_base, status.base)
         return Fact.START_ACCEPTED
 
     async def end_other(self, status: LauncherStatus, own: str) -> None:

@@ -53,6 +53,7 @@ def start(
             kept_connections=handoff.kept_connections,
             shorten_gap=shortens_gap(journal),
         ),
+        identify_program=program is not None and command.expected_base is not None,
         ignore_memory=handoff.resources is HandoffResources.IGNORE,
     )
 

@@ -64,18 +64,21 @@ def reason_not_staged(error: BaseException | None) -> FailureReason:
     return FailureReason.STORE_FULL if is_full else FailureReason.FETCH_FAILED
 
 
-def check_base(expected: Base | None, image: str, sha256: str = "") -> None:
-    """Raises Failed if the revision was made for another image, or for another file in it. An empty
-    text on either side matches everything."""
-    if expected is None:
+def check_image(expected: Base | None, here: Base) -> None:
+    """Raises Failed if the revision was made for another image."""
+    if expected is not None and here.is_other_image(expected):
+        why = f"the revision is for image {expected.image}, but the container has {here.image}"
+        raise Failed(FailureReason.SUPERSEDED, why)
+
+
+def check_base(expected: Base | None, here: Base) -> None:
+    """Also raises Failed for another file in the image. An empty digest matches everything."""
+    check_image(expected, here)
+    if expected is None or here.has_program_of(expected):
         return
-    for name, wanted, found in (
-        ("image", expected.image, image),
-        ("sha256", expected.sha256, sha256),
-    ):
-        if wanted and found and wanted != found:
-            why = f"the revision is for {name} {wanted}, but the container has {found}"
-            raise Failed(FailureReason.SUPERSEDED, why)
+    if expected.sha256 and here.sha256 not in ("", expected.sha256):
+        why = f"the revision is for sha256 {expected.sha256}, but the container has {here.sha256}"
+        raise Failed(FailureReason.SUPERSEDED, why)
 
 
 def conflict(progress: Progress, status: LauncherStatus, shares_memory: bool) -> Failed | None:

@@ -285,7 +285,7 @@ async def test_data_of_a_named_version_counts_without_a_status(plugin, front, is
         await plugin.server.delete(kind_of("hotupgrades"), "shop", "web")
     refused = await plugin.run(*DISABLE, "--timeout=1")
     assert (refused.code, writes(front)) == (1, [])
-    assert "version 1.8 may have migrated the data" in refused.error
+    assert "the program of their image, not version 1.8" in refused.error
 
 
 async def test_release_that_begins_after_the_checks_is_not_rolled_out(plugin, front):

@@ -118,7 +118,7 @@ class App:
     def upgrade(self, *options: str) -> str:
         return self.launcher.must("upgrade", "--replace", f"{self.folder}={self.new}", *options)
 
-    def commit(self, sha256: str) -> None:
+    def commit(self, sha256: str, **more: object) -> None:
         program = {"file": "new", "sha256": sha256, "replaces": str(self.folder)}
-        record = {"revision": "r2", "program": program}
+        record = {"revision": "r2", "program": program, **more}
         (self.store / "current").write_text(json.dumps(record))

@@ -1,5 +1,5 @@
 """Calls the webhooks as the chart's webhook.yaml asks for, and enforces a quota of pods and the
-policies in its admission-data.yaml, admission-hold.yaml, admission-restored.yaml and
+policies in its admission-data.yaml, admission-hold.yaml, admission-version.yaml and
 admission-rejected.yaml. Those that restrict the operator are in operator_policies.py."""
 
 import asyncio
@@ -9,9 +9,10 @@ from dataclasses import dataclass
 import jsonpatch
 import msgspec
 
-from hotupgrade_api.resource import ANNOTATION_INJECTED, LABEL_HELD, LABEL_NAME
+from hotupgrade_api.resource import ANNOTATION_INJECTED, ANNOTATION_ROLLED, LABEL_HELD, LABEL_NAME
 from hotupgrade_operator.admission.holds.held_controllers import may_delete
 from hotupgrade_operator.admission.restored_replica_set import LABEL_RESTORED
+from hotupgrade_operator.objects.kube.resource import annotations_of
 from hotupgrade_operator.objects.records import data_version
 from hotupgrade_operator.objects.records.hold import read_hold
 from hotupgrade_operator.objects.records.revision_labels import REVISION_HASH
@@ -23,6 +24,7 @@ from tests.worlds.velero import RESTORE_WEBHOOK
 OPERATOR, USER, KUBELET, CONTROLLER = "operator", "user", "kubelet", "controller"
 WORKLOADS = ("deployments", "statefulsets", "daemonsets")
 TIMEOUTS = {"/inject": 5, "/controllers": 10, "/hold": 10, "/recreate": 10, "/restore": 10}
+TIMEOUTS["/record"] = 10
 REINVOKED = ("/inject", "/hold")
 
 
@@ -58,10 +60,12 @@ class Admission:
         """The object to store. Raises Refusal."""
         if (write.plural, write.operation) == ("replicasets", "CREATE") and _is_restored(after):
             after = await self._review("/restore", write, before, after, required=True)
+        if write.plural in WORKLOADS and not write.part and _changes_record(before, after):
+            after = await self._review("/record", write, before, after, required=True)
         after = await self._mutated(write, before, after)
         if (write.plural, write.operation) == ("pods", "CREATE") and write.user != OPERATOR:
             self._check_data(write.namespace, after)
-            self._check_restored(write.namespace, after)
+            self._check_version(write.namespace, after)
         if write.user == CONTROLLER and write.plural in ("pods", "replicasets") and not write.part:
             self._check_rejected(write, before, after)
             if write.plural == "replicasets" and after:
@@ -103,7 +107,8 @@ class Admission:
         # Each pod with the label belongs to the workload here, so each refusal counts.
         marks = ('"withoutSpec":true', '"suspended":true', '"refused":"')
         is_missed = not record or any(each in record for each in marks)
-        if is_missed and found.get("status", {}).get("dataRevision"):
+        status = found.get("status", {})
+        if is_missed and (status.get("dataRevision") or status.get("unrecordedRevision")):
             raise Refusal(422, "the operator cannot give this pod its named version now")
 
     def _owner(self, namespace, found):
@@ -120,7 +125,7 @@ class Admission:
             policy = "ValidatingAdmissionPolicy 'hotupgrade-operator' denied request"
             raise Refusal(422, f'{write.plural} "{name}" is forbidden: {policy}: {why}')
 
-    def _check_restored(self, namespace, pod):
+    def _check_version(self, namespace, pod):
         record = pod["metadata"].get("annotations", {}).get(ANNOTATION_INJECTED, "")
         owner = self._owner(namespace, pod)
         if owner and owner["kind"] == "ReplicaSet" and not _awaits_deployment(owner):
@@ -130,8 +135,8 @@ class Admission:
         if not (owner and is_missed and LABEL_NAME in pod["metadata"]["labels"]):
             return
         note = owner["metadata"].get("annotations", {}).get(data_version.ANNOTATION)
-        if note and owner["metadata"]["uid"] not in note:
-            raise Refusal(422, f"this {owner['kind']} was restored")
+        if note and not _may_start_its_image(pod, data_version.read(note)):
+            raise Refusal(422, "this pod needs a named version")
 
     def _check_hold(self, namespace, before, after):
         owner = self._owner(namespace, after)
@@ -199,6 +204,24 @@ class Admission:
             neighbours.add_monitoring(after)
         neighbours.list_images(after)
         return after
+
+
+def _may_start_its_image(pod, record):
+    versions = [each for each in (record.stable, record.started) if each]
+    images = {each["image"] for each in pod["spec"]["containers"]}
+    token = pod["metadata"].get("annotations", {}).get(ANNOTATION_ROLLED, "")
+    return (
+        any(each.on_fetch_failure == "BootImage" for each in versions)
+        or (record.superseded and not images & {each.base.image for each in versions})
+        or (record.stable is None and record.token not in ("", token))
+    )
+
+
+def _changes_record(before, after):
+    if not (before and after) or before["spec"]["template"] == after["spec"]["template"]:
+        return False
+    was, now = (annotations_of(each).get(data_version.ANNOTATION) for each in (before, after))
+    return was not in (None, now) and LABEL_NAME in after["spec"]["template"]["metadata"]["labels"]
 
 
 def _changes_revision(before, after):

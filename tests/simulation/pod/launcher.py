@@ -60,6 +60,7 @@ class Launcher:
         self.sequence = self.last_number = self.restarts = 0
         self.is_stopping = self.has_socket = False
         self.superseded, self._changed = "", asyncio.Event()
+        self._knows_program = False
         self.role = Role(self.env.get(layout.ENV_ROLE, Role.APP))
         self.sandbox.launchers[self.role] = self
         container.at_stop = self.stop
@@ -128,13 +129,20 @@ class Launcher:
         has_image = not is_paired or wanted == self.own.revision
         if record is None or not has_image:
             return self.own, has_image
-        if record.base.image not in ("", self.env[layout.ENV_IMAGE]) and not is_paired:
+        self._knows_program = True
+        is_other_file = record.base.sha256 not in ("", self._base().sha256)
+        if (self._base().is_other_image(record.base) or is_other_file) and not is_paired:
             self.superseded = f"revision {record.revision} holds for the image {record.base.image}"
             return self.own, has_image
         program = self.own.program
         if not record.own_program:
             program = (self.sandbox.store / record.program.file).read_text()
         return Version(program, record.revision, record.version, record.variables), has_image
+
+    def _base(self):
+        digest = self.container.image.sha256
+        program = digest if self._knows_program else ""
+        return Base(image=self.env[layout.ENV_IMAGE], sha256=digest, program=program)
 
     def _exit_if_done(self):
         if self.is_stopping and not self.running():
@@ -308,6 +316,7 @@ class Launcher:
 
     def _version_of(self, command):
         version, given = replace(self.own, version=command.version), command.configuration
+        self._knows_program |= command.identify_program
         if command.program:
             program = Path(command.program.file).read_text()
             version = replace(version, program=program, revision=command.revision)
@@ -424,7 +433,7 @@ class Launcher:
             architecture="amd64",
             revision=version.revision,
             version=version.version,
-            base=Base(image=self.env[layout.ENV_IMAGE], sha256=self.container.image.sha256),
+            base=self._base(),
             superseded=self.superseded,
             stopping=self.is_stopping,
             restarts=self.restarts,

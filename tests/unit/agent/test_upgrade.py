@@ -159,11 +159,28 @@ def test_revision_holds_for_its_base_only(
     expected: Base | None, image: str, sha256: str, named: str
 ) -> None:
     if not named:
-        check_base(expected, image, sha256)
+        check_base(expected, Base(image=image, sha256=sha256))
         return
     with pytest.raises(Failed, match=named) as failed:
-        check_base(expected, image, sha256)
+        check_base(expected, Base(image=image, sha256=sha256))
     assert failed.value.reason is FailureReason.SUPERSEDED
+
+
+@pytest.mark.parametrize(
+    ("made_for", "here", "is_same"),
+    [
+        ({"sha256": "a", "program": "a"}, {"sha256": "a", "program": "a"}, True),
+        ({"sha256": "a"}, {"sha256": "a", "program": "a"}, True),
+        ({"sha256": "a", "program": "a"}, {"sha256": "a"}, True),
+        ({"sha256": "python", "program": "a"}, {"sha256": "patched", "program": "a"}, True),
+        ({"sha256": "python", "program": "a"}, {"sha256": "python", "program": "b"}, False),
+        ({"sha256": "python", "program": "a"}, {"sha256": "python"}, False),
+        ({"program": "sh"}, {"sha256": "sh"}, False),
+        ({}, {}, False),
+    ],
+)
+def test_another_image_keeps_a_revision_only_with_the_same_program(made_for, here, is_same):
+    assert Base(image="app:2", **here).is_other_image(Base(image="app:1", **made_for)) != is_same
 
 
 def test_only_a_rollback_or_another_upgrade_overtakes_a_step() -> None:

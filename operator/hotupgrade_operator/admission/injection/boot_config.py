@@ -6,20 +6,22 @@ from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.launcher_status import Base
+from hotupgrade_api.resource import ANNOTATION_ROLLED
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.spec import HotUpgradeSpec, NewPodsRevision, OnFetchFailure
 from hotupgrade_api.stop_first import StartedVersion
-from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.kube.resource import Object, annotations_of
 from hotupgrade_operator.objects.records.data_version import DataVersion
 from hotupgrade_operator.objects.records.hold import NOT_STARTED
+from hotupgrade_operator.release.model.bases import may_apply
 from hotupgrade_operator.release.model.image_source import (
     follows_workload,
     image_source,
-    name_to_pull,
     with_digest,
 )
 from hotupgrade_operator.release.model.revisions import entry, is_rejected, wanted_revision
+from hotupgrade_operator.release.ways.rolling import token_of_fallback
 
 
 def started_in(pod: Object, status: HotUpgradeStatus) -> StartedVersion:
@@ -29,17 +31,23 @@ def started_in(pod: Object, status: HotUpgradeStatus) -> StartedVersion:
     )
 
 
+def token_of_template(pod: Object) -> str:
+    return annotations_of(pod).get(ANNOTATION_ROLLED, "")
+
+
 def boot_config(
     spec: HotUpgradeSpec,
     status: HotUpgradeStatus,
     generation: int,
     image: str,
     started: StartedVersion = NOT_STARTED,
+    token: str = "",
 ) -> BootConfig:
-    """Chooses the revision for a pod whose app has `image`. `started` is from `started_in`.
+    """Chooses the revision for a pod whose app has `image`. `started` is from `started_in`, and
+    `token` from `token_of_template`.
 
-    A revision that was made for another image is not started, because the user has rolled out
-    something newer. Nor is a revision that the operator does not accept.
+    The pod's launcher decides whether its image has another program, which supersedes the revision.
+    A revision that the operator does not accept is not started.
     """
     # The image's program may be older than the data, so it is no substitute for a failed fetch.
     on_failure = OnFetchFailure.WAIT if status.data_revision else spec.new_pods.on_fetch_failure
@@ -51,8 +59,13 @@ def boot_config(
     latest = wanted_revision(wanted, status)
     accepted = status.accepted_generation == generation
     accepted = accepted and not is_rejected(status, latest, generation)
-    if status.fallback_revision or started.revision:
-        revision = status.fallback_revision or started.revision
+    # The pods of an earlier template keep serving if the fallback's version is broken. But that
+    # version may have changed the data before any operator has seen its pod.
+    is_in_fallback = status.data_revision or token_of_fallback(status) in ("", token)
+    if status.fallback_revision and is_in_fallback:
+        revision = status.fallback_revision
+    elif started.revision or status.fallback_revision:
+        revision = started.revision or revision
     elif spec.new_pods.revision is NewPodsRevision.LATEST and accepted:
         revision, artifact = latest, wanted
     known = entry(status, revision)
@@ -63,7 +76,7 @@ def boot_config(
         version = artifact.version
     if (
         artifact is None
-        or (base.image and base.image != image)
+        or not may_apply(base, image, superseded=bool(known and known.superseded))
         or _starts_with_its_image(artifact, spec, status)
     ):
         return only_image
@@ -75,12 +88,15 @@ def boot_config(
 def unknown_to_status(
     noted: DataVersion | None, status: HotUpgradeStatus, pod: Object, image: str
 ) -> BootConfig | None:
-    """Returns the named version that last used the pod's data, if only the workload knows it, as
-    after a restore. `image` is that of the app's container, or "" if it is not known."""
-    found = noted.of_pod(pod["metadata"].get("name", "")) if noted else None
+    """Returns the pod's named version if only the workload knows it, because the HotUpgrade was
+    deleted or restored. `image` is that of the app's container, or "" if it is not known."""
+    if noted is None:
+        return None
+    found = noted.of_pod(pod["metadata"].get("name", ""), token_of_template(pod))
     if found is None or found.artifact is None or entry(status, found.revision):
         return None
-    return found if not image or found.base.image in ("", image) else None
+    applies = not image or may_apply(found.base, image, superseded=noted.superseded)
+    return found if applies else None
 
 
 def _starts_with_its_image(
@@ -98,6 +114,4 @@ def _starts_with_its_image(
     only_new_pods = status.fallback_revision or status.image.refused
     must_wait = only_new_pods or status.started.revision or status.data_revision
     boots_image = spec.new_pods.on_fetch_failure is OnFetchFailure.BOOT_IMAGE
-    # The pod's node may not be allowed to pull from the repository that has this digest.
-    elsewhere = source.ref == status.image.image != name_to_pull(source.ref, status.image.ref)
-    return ((boots_image or elsewhere) and not must_wait) or not image_digest(source.ref)
+    return (boots_image and not must_wait) or not image_digest(source.ref)

@@ -1,4 +1,4 @@
-"""Gives a restored pod the version that it last ran, so that no older one starts on its data.
+"""Gives a restored pod the version that it last ran, so that no older one starts in its place.
 
 It keeps its injection, because Velero restores a pod before its HotUpgrade.
 """
@@ -68,7 +68,7 @@ def _with_image(pod: Object, image: str) -> Object:
 
 
 def named_version(pod: Object) -> BootConfig | None:
-    """Returns the version that may have changed the pod's data, or None unless it is restored."""
+    """Returns the named version that the pod last had, or None unless it is restored."""
     found = running_version.read(annotations_of(pod).get(running_version.ANNOTATION, ""))
     return found if found and inject.is_injected(pod) and record_of(pod).container else None
 

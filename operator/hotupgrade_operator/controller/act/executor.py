@@ -82,8 +82,8 @@ class Executor:
         self._give_up_labels({pod.uid for pod in wanted.pods} - published)
         for patch in (*stages.autoscalers, *stages.routes):
             await self._workload_actions.execute(patch, wanted)
-        stored = [await self._workload_actions.execute(each, wanted) for each in stages.store]
-        if not all(stored):
+        failed = [a for a in stages.store if not await self._workload_actions.execute(a, wanted)]
+        if any(each.guards_data for each in failed):
             stages = stages.after_failed_store()
         for action in stages.workload:
             await self._workload_actions.execute(action, wanted)

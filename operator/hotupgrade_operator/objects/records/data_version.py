@@ -1,34 +1,61 @@
-"""The annotation that says which named versions have a workload's data.
+"""The annotation in which a workload records the named versions that its pods start.
 
-It repeats a part of the status, which a restore drops. A pod has its own annotation
-(running_version.py), but a backup may lack the pod. The operator writes this one before a version
-can touch the data. release/wanted/lost_status.py, the webhook and the chart's
-admission-restored.yaml read it. A Deployment's controller copies it to the ReplicaSet, which a
-restore creates first.
+It repeats a part of the status, which ends with the HotUpgrade and is dropped by a restore. So the
+version lasts as long as the pod template does. The operator writes it when a version becomes
+stable, and before one can touch the app's data. release/wanted/lost_status.py, the webhooks and the
+chart's admission-version.yaml read it. A Deployment's controller copies it to the ReplicaSet, which
+a restore creates first.
 """
 
 import msgspec
 
 from hotupgrade_api.boot_config import BootConfig
+from hotupgrade_api.image_status import ImageConfig
 from hotupgrade_api.json_input import decode_or
+from hotupgrade_api.spec import HotUpgradeSpec
 
 ANNOTATION = "hotupgrade.io/data-version"
 
 
 class DataVersion(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
     """`hot_upgrade` and `workload` are the UIDs at the time of writing; a restore changes them.
-    `stable` is None if the stable version is the image's own program. `started` is a later version
-    that may have changed the data of `pods`, or of all pods if that list is empty."""
+    `stable` is None if the stable version is the image's own program.
+
+    `started` is a later version for some pods: for those in `pods`, whose data it may have changed,
+    or for those of the rolling update `token`. If both are empty, it is for all.
+
+    `superseded` is as in the status's history, for the newest of the two. `spec` and `images` have
+    what the webhook needs to inject a pod without the HotUpgrade."""
 
     hot_upgrade: str
     workload: str
     stable: BootConfig | None = None
     started: BootConfig | None = None
     pods: list[str] = []
+    token: str = ""
+    superseded: bool = False
+    spec: HotUpgradeSpec | None = None
+    images: list[ImageConfig] = []
 
-    def of_pod(self, name: str) -> BootConfig | None:
-        is_started = self.started is not None and (not self.pods or name in self.pods)
-        return self.started if is_started else self.stable
+    def of_pod(self, name: str, token: str = "") -> BootConfig | None:
+        """`token` is the pod's annotation hotupgrade.io/rolled-for."""
+        is_included = (not self.pods or name in self.pods) and self.token in ("", token)
+        return self.started if self.started is not None and is_included else self.stable
+
+    @property
+    def why_needed(self) -> str:
+        """Says why the workload cannot do without hotupgrade; empty if it can."""
+        newest = self.started or self.stable
+        if newest is None or self.superseded:
+            return ""
+        return (
+            f"new pods would run the program of their image, not version "
+            f"{newest.version or newest.revision}: first roll out an image that has this version; "
+            f"then remove the annotation {ANNOTATION}, if it is still there"
+        )
+
+    def has(self, revision: str) -> bool:
+        return any(each and each.revision == revision for each in (self.stable, self.started))
 
 
 def encode(version: DataVersion | None) -> str | None:

@@ -1,4 +1,4 @@
-"""The annotation that says which named version has a pod's data, so that a backup has that too.
+"""The annotation that says which named version a pod runs, so that a backup has that too.
 
 The pod's spec keeps the version that it was created with, and a restore drops the status of the
 HotUpgrade. admission/injection/restored_pod.py reads it, and so does boot if no webhook has

@@ -306,6 +306,7 @@ class StoreVersion:
     started: StartedVersion = NOT_STARTED
     of_hold: bool = True
     named: DataVersion | None = None
+    guards_data: bool = True  # no pod stops if the write fails
 
 
 @dataclass(frozen=True)

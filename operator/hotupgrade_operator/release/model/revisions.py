@@ -91,10 +91,14 @@ def named_version(memory: RememberedStatus, revisions: Iterable[str]) -> str:
 
 
 def current_base(seen: Observation) -> Base | None:
-    """Returns the image of the newest pod."""
+    """Returns the image of the newest pod. Until a named version has run there, its program is
+    taken to be the command's first word. If that is wrong, no other image matches it."""
     known = [pod for pod in seen.pods if pod.agent and pod.agent.base.image and not pod.terminating]
     newest = max(known, key=lambda pod: pod.created, default=None)
-    return Base(image=newest.agent.base.image) if newest and newest.agent else None
+    if newest is None or newest.agent is None:
+        return None
+    base = newest.agent.base
+    return Base(image=base.image, program=base.program or base.sha256)
 
 
 def from_history(memory: RememberedStatus, revision: str, version: str = "") -> Target:

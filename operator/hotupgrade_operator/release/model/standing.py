@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from hotupgrade_api.agent_messages import FailureReason, Progress
 from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.command_order import command_id, is_older
+from hotupgrade_api.launcher_status import Base
 from hotupgrade_api.pod_state import FINAL, PodState
 from hotupgrade_api.revision import program_of, restart_of
 from hotupgrade_api.stop_first import Permit
@@ -30,7 +31,7 @@ class Standing(Enum):
     NOT_INJECTED = "NotInjected"
     UNREACHABLE = "AgentUnreachable"
     NOT_CAPABLE = "NotHotCapable"
-    SUPERSEDED = "Superseded"  # it has another image than the revision was made for
+    SUPERSEDED = "Superseded"  # its image has another program than the revision has replaced
     OTHER = "OtherUpgrade"  # an upgrade to another revision is under way
     WAITING = "Waiting"  # it can start
     RUNNING = "Running"
@@ -52,7 +53,7 @@ class Attempt(msgspec.Struct, frozen=True, dict=True):
     revision: str
     owner: str  # UID of the HotUpgrade: a new one counts from 1 again
     number: int
-    base_image: str  # that the revision was made for; empty: any
+    base: Base | None  # that the revision was made for; None: any
     image: str = ""  # pods with this image have the revision's program without an artifact
     begun: Sequence[str] = ()  # UIDs of pods whose upgrade has not ended yet
     is_stable: bool = False  # the revision is the stable one
@@ -104,8 +105,7 @@ class Attempt(msgspec.Struct, frozen=True, dict=True):
 
 
 def standing_of(pod: AssessedPod, attempt: Attempt) -> Standing:
-    revision, base_image = attempt.revision, attempt.base_image
-    agent = pod.agent
+    revision, agent = attempt.revision, pod.agent
     if pod.is_ending or pod.is_left_out or not (pod.started or pod.needs_replacement):
         return Standing.ABSENT
     if not pod.injected:
@@ -123,7 +123,7 @@ def standing_of(pod: AssessedPod, attempt: Attempt) -> Standing:
     is_proven = pod.ready and pod.recovery is None
     if attempt.image and runs_its_image(pod, attempt.image) and has_restart(pod, revision):
         return Standing.DONE if is_proven else Standing.BOOTED
-    if base_image and agent.base.image and agent.base.image != base_image:
+    if agent.base.is_other_image(attempt.base):
         return Standing.SUPERSEDED
     if pod.revision == revision and pod.committed_revision == revision:
         upgraded_hot = progress is not None and progress.revision == revision and not pod.stop

@@ -70,22 +70,20 @@ def stable_target(memory: Memory, pod: AssessedPod) -> Target:
     has_first = pod.twin is None or pod.twin.app.version.revision == IMAGE_REVISION
     if image and image == target.image and has_first:
         return target if restart_of(target.revision) else IMAGE
-    if target.artifact and target.base_image and image and image != target.base_image:
+    if target.artifact and pod.agent and pod.agent.base.is_other_image(target.base):
         return IMAGE
     return target
 
 
 def attempt(seen: Observation, memory: Memory, target: Target) -> Attempt:
     """Returns the present attempt at the target."""
-    # The revision `image` fits any image.
-    image = target.base_image if target.artifact else ""
     is_stable = target.revision == memory.stable_revision
     step = memory.current_step_index if target.revision == memory.update_revision else 0
     return Attempt(
         target.revision,
         seen.uid,
         memory.attempt,
-        image,
+        target.base if target.artifact else None,  # the revision `image` fits any image
         target.image,
         memory.in_flight,
         is_stable=is_stable,

@@ -68,13 +68,16 @@ class AssessedPod(PodObservation, frozen=True, dict=True):
     is_left_out: bool = False  # its node is lost, and the upgrade goes on without it
     lacks: str = ""  # what of the spec it was created without
     needs_no_launcher: bool = False  # it missed the webhook, and no release waits for it
+    is_outgoing: bool = (
+        False  # an edit of the template replaces it, and the version comes with that
+    )
 
     @property
     def hot_capable(self) -> bool:
         launcher = None if self.may_overlap else self.launcher
         needs_no_listener = launcher is not None and (launcher.no_listener or self.is_down)
         is_able = self.agent is not None and (self.agent.hot_capable or needs_no_listener)
-        return is_able and not self.incapable
+        return is_able and not (self.incapable or self.is_outgoing)
 
     @property
     def reason(self) -> str:
@@ -148,6 +151,7 @@ class Wanted:
     rolls_out_image: bool = False  # the workload's own rollout brings another image
     unresolved_name: str = ""  # for people: the present spec's version, until the spec is accepted
     source_checks: tuple[DueCheck, ...] = ()
+    awaits_edit: bool = False  # that rollout brings an edit that the version may need
 
     @property
     def is_accepted(self) -> bool:

@@ -1,15 +1,14 @@
-"""Phase 7 of a plan: decides the workload's annotation of objects/records/data_version.py.
+"""Phase 8 of a plan: decides the workload's record in objects/records/data_version.py.
 
-A backup has no status. Without the annotation, a restored pod would start an old version on new
-data.
+Without it, a pod would start its image's old program once the status is gone.
 """
 
 from msgspec.structs import replace
 
 from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.revision import program_of
+from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_api.stop_first import StartedVersion
-from hotupgrade_operator.objects.kube.resource import WORKLOAD_KINDS
 from hotupgrade_operator.objects.records.data_version import DataVersion
 from hotupgrade_operator.release.model.actions import (
     Action,
@@ -17,41 +16,72 @@ from hotupgrade_operator.release.model.actions import (
     StartRollingUpdate,
     StoreVersion,
 )
+from hotupgrade_operator.release.model.image_source import follows_workload
+from hotupgrade_operator.release.model.revisions import Target, stable
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, Goal
-from hotupgrade_operator.release.validation.workload import APPS
-from hotupgrade_operator.release.ways.named_version import data_revision, version_to_restore
+from hotupgrade_operator.release.wanted.drift import launcher_settings
+from hotupgrade_operator.release.ways import named_version
+from hotupgrade_operator.release.ways.rolling import token_of_fallback
 
 
-def stored_first(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> tuple[Action, ...]:
-    """Puts the annotation before the plan's actions. No pod gets a permit to stop if that fails."""
-    workload, ref = wanted.seen.workload, wanted.seen.spec.workload_ref
-    if not (workload.found and ref.api_version == APPS and ref.kind in WORKLOAD_KINDS):
+def stored_first(
+    wanted: Wanted, goal: Goal, so_far: PlanSoFar, proven: Target | None
+) -> tuple[Action, ...]:
+    """Puts the record before the plan's actions. `proven` is the version that becomes stable."""
+    workload = wanted.seen.workload
+    if not named_version.can_record(wanted):
         return so_far.actions
     # A user who has removed the template's label wants plain pods.
-    has_data = wanted.delivery.keeps_data and workload.hot_upgrade == wanted.seen.name
-    version = _data_version(wanted, goal, so_far) if has_data else None
-    if version == workload.data_version:
+    is_enabled = workload.hot_upgrade == wanted.seen.name
+    is_named = is_enabled and not follows_workload(wanted.seen.spec.artifact)
+    record = _record(wanted, goal, so_far, proven) if is_named else None
+    if record == workload.data_version:
         return so_far.actions
-    return StoreVersion((), goes_back=False, of_hold=False, named=version), *so_far.actions
+    guards = wanted.delivery.keeps_data
+    store = StoreVersion((), goes_back=False, of_hold=False, named=record, guards_data=guards)
+    return store, *so_far.actions
 
 
-def _data_version(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> DataVersion | None:
-    memory, started = so_far.memory, _started(wanted, goal, so_far)
-    if not data_revision(wanted, replace(memory, started=started)):
+def _record(
+    wanted: Wanted, goal: Goal, so_far: PlanSoFar, proven: Target | None
+) -> DataVersion | None:
+    memory, seen = so_far.memory, wanted.seen
+    newest = proven if proven and proven.revision != memory.stable_revision else stable(memory)
+    found = DataVersion(seen.uid, seen.workload.uid, named_version.to_boot(wanted, newest))
+    started, token = _started(wanted, goal, so_far)
+    if program_of(started.revision) not in ("", program_of(newest.revision)):
+        newest = named_version.known(wanted, started.revision)
+        later = named_version.to_boot(wanted, newest) or BootConfig()
+        found = replace(found, started=later, pods=started.pods, token=token)
+    if not any(each and each.artifact for each in (found.stable, found.started)):
         return None
-    stable = version_to_restore(wanted, memory.stable_revision)
-    found = DataVersion(wanted.seen.uid, wanted.seen.workload.uid, stable)
-    if program_of(started.revision) not in ("", program_of(memory.stable_revision)):
-        later = version_to_restore(wanted, started.revision) or BootConfig()
-        found = replace(found, started=later, pods=started.pods)
-    return found if any(each and each.artifact for each in (stable, found.started)) else None
+    config = wanted.images.find(wanted.app.image)
+    return replace(
+        found,
+        superseded=named_version.is_superseded(memory, newest.revision),
+        spec=_for_injection(wanted),
+        images=[config] if config else [],
+    )
 
 
-def _started(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> StartedVersion:
-    """In a rolling update, every new pod starts the version."""
-    rolls = any(isinstance(each, StartRollingUpdate) for each in so_far.actions)
-    revision = so_far.target.revision if rolls else so_far.memory.fallback_revision
-    if revision and goal not in AFTER_REJECTION:
-        return StartedVersion(revision=revision)
-    return so_far.memory.started
+def _started(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> tuple[StartedVersion, str]:
+    """Returns the unproven version that new pods start, and the token of their template. A rolling
+    update may have changed the data before any operator sees its pod, so that concerns all pods."""
+    memory = so_far.memory
+    begun = next((a.token for a in so_far.actions if isinstance(a, StartRollingUpdate)), "")
+    revision = so_far.target.revision if begun else memory.fallback_revision
+    if not revision or goal in AFTER_REJECTION:
+        return memory.started, ""
+    token = "" if wanted.delivery.keeps_data else begun or token_of_fallback(memory)
+    return StartedVersion(revision=revision), token
+
+
+def _for_injection(wanted: Wanted) -> HotUpgradeSpec:
+    spec = wanted.spec
+    return HotUpgradeSpec(
+        workload_ref=spec.workload_ref,
+        container=spec.container,
+        command=wanted.images.own_command(spec),
+        handoff=launcher_settings(spec.handoff),
+    )

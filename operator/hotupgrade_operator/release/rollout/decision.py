@@ -106,6 +106,7 @@ def advance_upgrade(
         rollback
         or wanted.target.revision != memory.stable_revision
         or _must_replace_all(wanted, goal)
+        or rolling.is_unfinished(wanted, memory)
     ):
         fallback = rolling.find_fallback(wanted, memory, target, standings, rollback, now)
     elif goal is Goal.UPGRADE:
@@ -124,7 +125,9 @@ def _must_replace_all(wanted: Wanted, goal: Goal) -> bool:
 
 def _waits_for_rollout(wanted: Wanted, memory: Memory, target: Target) -> bool:
     """An upgrade that has begun goes on: the rollout may wait for what it fixes."""
-    comes_first = wanted.rolls_out_image or _rolls_out_fix(wanted, memory, target)
+    comes_first = (
+        wanted.rolls_out_image or wanted.awaits_edit or _rolls_out_fix(wanted, memory, target)
+    )
     return comes_first and memory.update_revision != target.revision
 
 
@@ -135,5 +138,5 @@ def _rolls_out_fix(wanted: Wanted, memory: Memory, target: Target) -> bool:
     known, workload = entry(memory, target.revision), wanted.seen.workload
     has_failed = known is not None and known.result == REJECTED and not memory.started.revision
     crashes = any(pod.keeps_crashing and not pod.is_ending for pod in wanted.pods)
-    is_stuck = bool(workload.unrollable) or crashes
+    is_stuck = bool(workload.unrollable) or crashes or any(p.is_outgoing for p in wanted.pods)
     return has_failed and not wanted.follows_workload and workload.rolling and not is_stuck

@@ -10,8 +10,10 @@ from functools import cached_property
 
 from hotupgrade_operator.release.model import features, route_state
 from hotupgrade_operator.release.model.actions import Action, PlanSoFar
+from hotupgrade_operator.release.model.bases import with_proven_base
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.revisions import Target
+from hotupgrade_operator.release.model.stability import is_stable
 from hotupgrade_operator.release.model.standing import Standing, Standings
 from hotupgrade_operator.release.model.standings import find_standings
 from hotupgrade_operator.release.model.wanted import Wanted
@@ -19,6 +21,7 @@ from hotupgrade_operator.release.rollout import data_annotation, requests
 from hotupgrade_operator.release.rollout.action_list import list_actions
 from hotupgrade_operator.release.rollout.action_stages import ActionStages, in_stages
 from hotupgrade_operator.release.rollout.decision import (
+    AFTER_REJECTION,
     MOVES_PODS,
     Decision,
     Goal,
@@ -29,7 +32,7 @@ from hotupgrade_operator.release.rollout.decision import (
 from hotupgrade_operator.release.rollout.rejection import Rejection, is_overdue
 from hotupgrade_operator.release.rollout.status_recovery import current_memory
 from hotupgrade_operator.release.rollout.tracks import desired_traffic
-from hotupgrade_operator.release.ways.data_versions import DataVersions
+from hotupgrade_operator.release.ways.data_versions import DataVersions, misses_pods
 from hotupgrade_operator.release.ways.rolling import Fallback, Replacement
 
 
@@ -40,6 +43,7 @@ class Plan:
     memory: Memory  # the stored one, as the phases changed it
     standings: Standings = ()  # of the pods on their way to the target
     stages: ActionStages = field(default_factory=ActionStages)
+    proven: Target | None = None  # the target, if it has proven itself and is stable from now on
     rejection: Rejection | None = None  # of the wanted revision, new in this plan
     fallback: Fallback | None = None  # the rolling update that some pods need
     waits_for_rollout: bool = False  # the workload's own rollout comes first
@@ -103,14 +107,17 @@ def make(wanted: Wanted, begun: Begun, now: datetime) -> Plan:
     # 7. Which version may have touched the data then, and where that must be stored first.
     so_far = PlanSoFar(state.memory, decision.target, state.standings, actions)
     so_far = _with_data_versions(wanted, decision.goal, so_far)
-    actions = data_annotation.stored_first(wanted, decision.goal, so_far)
-    # 8. The order of the actions, and the short-lived pods.
+    # 8. Whether the version becomes stable, and what the workload must record about it.
+    proven = _proven(wanted, decision.goal, so_far, state.fallback)
+    actions = data_annotation.stored_first(wanted, decision.goal, so_far, proven)
+    # 9. The order of the actions, and the short-lived pods.
     return Plan(
         goal=decision.goal,
         target=decision.target,
         memory=so_far.memory,
         standings=state.standings,
         stages=in_stages(wanted, actions),
+        proven=proven,
         rejection=decision.rejection,
         fallback=state.fallback,
         waits_for_rollout=decision.waits_for_rollout,
@@ -127,6 +134,15 @@ def _with_data_versions(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> PlanSo
         data = data.without_record() if goes_back else data.after(so_far)
     records = data.hold_records(so_far, goes_back=goes_back)
     return replace(so_far, memory=data.memory, actions=(*records, *so_far.actions))
+
+
+def _proven(
+    wanted: Wanted, goal: Goal, so_far: PlanSoFar, fallback: Fallback | None
+) -> Target | None:
+    memory, standings = so_far.memory, so_far.standings
+    if goal in AFTER_REJECTION or fallback or misses_pods(wanted, memory):
+        return None
+    return with_proven_base(so_far.target, standings) if is_stable(memory, standings) else None
 
 
 def _is_overdue(wanted: Wanted, decision: Decision, state: UpgradeState, now: datetime) -> bool:

@@ -45,10 +45,11 @@ def find_rejection(
 ) -> Rejection | None:
     """Looks for a failed pod first, then at the analysis, and then at the deadline."""
     revision = wanted.target.revision
-    for pod, standing in standings:
+    judged = tuple(each for each in standings if not each[0].is_outgoing)  # they lack an edit
+    for pod, standing in judged:
         if failure := _failure_in_pod(wanted, memory, pod, standing, now):
             return Rejection(revision, pod.name, *failure)
-    if unready := turned_unready(standings, revision):
+    if unready := turned_unready(judged, revision):
         # Where no pod goes back, there is no hurry. One restart of the container after the commit
         # is no verdict either, because the node or a person may have caused it.
         is_first_restart = unready.restarts <= 1 and unready.has_restarted_since_upgrade

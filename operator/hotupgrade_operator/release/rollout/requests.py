@@ -144,7 +144,7 @@ def _undo_to(wanted: Wanted, memory: Memory, name: str, now: datetime) -> Memory
     if settled or program_of(target.revision) == program_of(wanted.target.revision):
         raise CannotDo(f"cannot undo: the pods run version {name} already, or are on their way")
     base = revisions.current_base(wanted.seen)
-    if target.artifact and base and target.base_image not in ("", base.image):
+    if target.artifact and base and base.is_other_image(target.base):
         raise CannotDo(
             f"cannot undo: version {name} ran with the image {target.base_image}, and the pods "
             f"have {base.image}; roll out that image, or put the version into spec.artifact"

@@ -76,12 +76,15 @@ def awaits_last_pod(wanted: Wanted, after: HotUpgradeStatus, complete: bool) -> 
     return (has_begun or goes_on) and not has_ended
 
 
-def known_template(wanted: Wanted, *, has_arrived: bool) -> str:
-    """A held template counts only when the pods have it: a person may end the hold before."""
+def known_template(wanted: Wanted, plan: Plan, *, has_arrived: bool) -> str:
+    """A held template counts only when the pods have it: a person may end the hold before. For a
+    named version, an edit counts when it has rolled out, or when a version has failed with it."""
+    workload, before = wanted.seen.workload, wanted.seen.status.known_template
     if not wanted.follows_workload:
-        return ""
+        is_open = before and workload.rolling and plan.rejection is None
+        return before if is_open else workload.own_template_digest
     is_held = wanted.release.holds_rollout and not has_arrived
-    return wanted.seen.status.known_template if is_held else wanted.seen.workload.template_digest
+    return before if is_held else workload.template_digest
 
 
 def replaces_pods(wanted: Wanted) -> bool:

@@ -8,7 +8,6 @@ from hotupgrade_api.revision import restart_of
 from hotupgrade_operator.objects.records import data_version
 from hotupgrade_operator.release.delivery.table import is_gated
 from hotupgrade_operator.release.model import metric_results, second_process
-from hotupgrade_operator.release.model.actions import StoreVersion
 from hotupgrade_operator.release.model.condition import (
     ConditionContent,
     PreflightCheck,
@@ -53,6 +52,7 @@ def ready_condition(
         return completion.with_wrong_image(wanted) or none_ready
     if complete:
         waits = _waits_for_image(wanted, progress) or _waits_for_workload(wanted, after, progress)
+        waits = waits or _waits_for_record(wanted, after, plan, progress)
         otherwise = Reason.SUPERSEDED if plan.standings else Reason.SCALED_TO_ZERO
         text = progress + _brought(wanted, plan) + _gap(wanted, after) + _missed(wanted)
         return waits or true(Reason.UPGRADED if plan.count(Standing.DONE) else otherwise, text)
@@ -153,6 +153,16 @@ def _waits_for_workload(
     return None
 
 
+def _waits_for_record(
+    wanted: Wanted, after: HotUpgradeStatus, plan: Plan, progress: str
+) -> ConditionContent | None:
+    """A pipeline may delete the HotUpgrade next, and then only the workload has the version."""
+    is_recording = plan.stages.store and not wanted.seen.workload.data_version_refusal
+    if after.unrecorded_revision and is_recording:
+        return false(Reason.UPGRADING, f"{progress}; the workload does not record it yet")
+    return None
+
+
 def _rolling_out(wanted: Wanted, plan: Plan) -> ConditionContent:
     """A failed pull does not stall it: the node tries again, as it does without hotupgrade."""
     image = wanted.app.image
@@ -183,7 +193,7 @@ def _creation_failed(seen: Observation, progress: str) -> ConditionContent | Non
 
 def _not_stored(wanted: Wanted, plan: Plan, progress: str) -> ConditionContent | None:
     why, kind = wanted.seen.workload.data_version_refusal, wanted.spec.workload_ref.kind
-    if not (why and any(isinstance(each, StoreVersion) for each in plan.actions)):
+    if not (why and any(each.guards_data for each in plan.stages.store)):
         return None
     text = f"no pod stops until the operator may annotate the {kind} with {data_version.ANNOTATION}"
     return false(Reason.DATA_VERSION_REFUSED, f"{progress}; {text}: {why}")

@@ -1,6 +1,5 @@
 """Makes the whole status of a HotUpgrade from the observation and the plan."""
 
-import dataclasses
 from datetime import datetime
 
 from msgspec.structs import replace
@@ -20,7 +19,7 @@ from hotupgrade_api.resource_status import (
 )
 from hotupgrade_api.revision import program_of, revision_of
 from hotupgrade_operator.objects.kube.timestamps import format_time
-from hotupgrade_operator.release.model import actions, history
+from hotupgrade_operator.release.model import actions, bases, history
 from hotupgrade_operator.release.model.condition import (
     ConditionContent,
     ConditionType,
@@ -31,8 +30,7 @@ from hotupgrade_operator.release.model.condition import (
 from hotupgrade_operator.release.model.identity import sign_of
 from hotupgrade_operator.release.model.image_source import follows_workload, tag_of
 from hotupgrade_operator.release.model.observation import Observation
-from hotupgrade_operator.release.model.revisions import Target, last_accepted
-from hotupgrade_operator.release.model.stability import is_stable
+from hotupgrade_operator.release.model.revisions import last_accepted
 from hotupgrade_operator.release.model.standing import Standing
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, MOVES_PODS, Goal
@@ -51,7 +49,6 @@ from hotupgrade_operator.release.status.upgrade_records import running
 from hotupgrade_operator.release.status.upgrades import with_upgrades
 from hotupgrade_operator.release.wanted.spec_in_force import encode_spec
 from hotupgrade_operator.release.ways import missed_injection, named_version, rolling, stop_first
-from hotupgrade_operator.release.ways.data_versions import misses_pods
 from hotupgrade_operator.release.ways.failed_start import halted_template
 from hotupgrade_operator.release.ways.keeper import has_check_pods
 from hotupgrade_operator.release.ways.rolling import Replacement
@@ -114,11 +111,15 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
         progressed_at=_progressed_at(before, after, time, moving),
         awaits_last_pod=completion.awaits_last_pod(wanted, after, complete),
     )
-    replaces = plan.fallback or misses_pods(wanted, after)
-    if plan.goal not in AFTER_REJECTION and not replaces and is_stable(after, plan.standings):
-        target = _with_base_digest(plan)
-        after = history.became_stable(after, target, time, wanted.spec.revision_history_limit)
+    if plan.proven is not None:
+        after = history.became_stable(after, plan.proven, time, wanted.spec.revision_history_limit)
         after = replace(after, fallback_revision="")  # new pods boot the stable one
+    after = bases.with_reports(wanted.seen, after)
+    after = replace(
+        after,
+        data_revision=named_version.data_revision(wanted, after),
+        unrecorded_revision=named_version.unrecorded_revision(wanted, after),
+    )
     after = with_wait(wanted, _with_stable_version(wanted, after, plan, complete), plan, now)
     after = _with_followed_tag(wanted, with_upgrades(wanted, plan, after, complete, time))
     contents = conditions(wanted, after, plan, complete)
@@ -131,9 +132,8 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
         phase=phase(wanted, plan, contents, complete).value,
         delivery=delivery_status(wanted, after, plan, contents),
         known_template=completion.known_template(
-            wanted, has_arrived=has_arrived(wanted, plan, after, complete)
+            wanted, plan, has_arrived=has_arrived(wanted, plan, after, complete)
         ),
-        data_revision=named_version.data_revision(wanted, after),
         stable_name=_stable_name(after),
         wanted_name=_wanted_name(wanted, after),
     )
@@ -221,7 +221,9 @@ def _fallback_revision(wanted: Wanted, plan: Plan) -> str:
         return "" if target == before.stable_revision else target
     if plan.goal in AFTER_REJECTION or target == before.stable_revision:
         return ""
-    is_next = plan.replacement in (Replacement.DUE, Replacement.NEEDS_USER)
+    # A pod that a user deletes gets the version, unless its successor has an earlier template.
+    is_manual = plan.replacement is Replacement.NEEDS_USER and not wanted.seen.workload.is_staged
+    is_next = plan.replacement is Replacement.DUE or is_manual
     rolls = plan.replacement in rolling.STARTED or (is_next and plan.goal is Goal.UPGRADE)
     # It stays until the revision is stable, because the workload may create pods at any time.
     return target if rolls or before.fallback_revision == target else ""
@@ -238,17 +240,6 @@ def _rollout(wanted: Wanted, plan: Plan, now: datetime) -> Rollout:
     if missed_injection.has_helped(wanted):
         return Rollout()
     return rolling.current(seen.workload, plan.memory.rollout, plan.memory.rollout.token)
-
-
-def _with_base_digest(plan: Plan) -> Target:
-    """Adds the digest of the file that the artifact replaces, as the launchers report it. From then
-    on, an image with the same name but another file counts as another image. All launchers must
-    report the same digest: one pod alone must not decide what the others boot."""
-    done = [pod.agent for pod, found in plan.standings if found is Standing.DONE and pod.agent]
-    bases = {agent.base for agent in done}
-    if plan.target.artifact is None or plan.target.image or len(bases) != 1:
-        return plan.target
-    return dataclasses.replace(plan.target, base=bases.pop())
 
 
 def _stored_condition(

@@ -12,7 +12,6 @@ from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.image_status import ResolvedImage
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.spec import HotUpgradeSpec
-from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.release.delivery.facts import Facts
 from hotupgrade_operator.release.delivery.table import delivery, forecast, may_roll
 from hotupgrade_operator.release.model.causes import Why
@@ -36,14 +35,14 @@ from hotupgrade_operator.release.model.revisions import (
     target_of,
 )
 from hotupgrade_operator.release.model.wanted import Release, Wanted
-from hotupgrade_operator.release.wanted import image, lost_status, pods, restart
+from hotupgrade_operator.release.wanted import image, lost_status, pods, restart, same_apply
 from hotupgrade_operator.release.wanted.injection import next_injection
 from hotupgrade_operator.release.wanted.inspections import inspected
+from hotupgrade_operator.release.wanted.same_apply import Edit
 from hotupgrade_operator.release.wanted.sources import find_doubts
 from hotupgrade_operator.release.wanted.spec_in_force import accepted_spec, checked_spec
 from hotupgrade_operator.release.ways import missed_injection
 
-SAME_APPLY_SECONDS = 30.0  # one `kubectl apply` writes HotUpgrade and workload within this time
 MOST_NAME_CHARACTERS = 128  # as of artifact.version and of a tag
 
 
@@ -80,9 +79,13 @@ def _find(seen: Observation, now: datetime, unchecked: Resolution | None = None)
     is_accepted = isinstance(found, Resolved)
     # 3. Whether a restart begins, and the revision.
     rolls = _rolls_out_image(seen, is_left=scope is not None and not followed)
-    memory = seen.memory
+    memory, edit = seen.memory, Edit.NONE
     if is_accepted:
-        memory = _for_new_image(seen, restart.next_memory(seen, spec, now), rolls, now)
+        memory = restart.next_memory(seen, spec, now)
+        if release is Release.NAMED and not rolls:
+            memory = same_apply.without_early_rejection(seen, memory, now)
+            edit = same_apply.find_edit(seen, spec, memory, now)
+        memory = _for_new_pods(seen, memory, rolls or edit is Edit.COMES_FIRST, now)
     memory = msgspec.structs.replace(
         memory, injection=next_injection(seen, now), sources=doubts.states
     )
@@ -97,6 +100,8 @@ def _find(seen: Observation, now: datetime, unchecked: Resolution | None = None)
     has_rolled = memory.fallback_revision or missed_injection.may_stay(seen, memory.rollout)
     stay = bool(scope and (all_roll or has_rolled))
     assessed = pods.assess(seen, release, _as_chosen(spec, images), decided, now, missed_stay=stay)
+    if edit is Edit.BRINGS_VERSION:
+        assessed = same_apply.with_outgoing(assessed, target.revision)
     if memory.restart.number:
         stable = memory.stable_revision
         goal = target.revision if is_accepted else memory.update_revision
@@ -119,6 +124,7 @@ def _find(seen: Observation, now: datetime, unchecked: Resolution | None = None)
         scope=scope,
         followed_image=followed,
         rolls_out_image=rolls,
+        awaits_edit=edit is Edit.COMES_FIRST,
         unresolved_name=name[:MOST_NAME_CHARACTERS],
         source_checks=doubts.checks,
     )
@@ -161,16 +167,16 @@ def _rolls_out_image(seen: Observation, *, is_left: bool) -> bool:
     return bool(images and old) and (seen.workload.rolling or stays_hot)
 
 
-def _for_new_image(seen: Observation, memory: Memory, rolls: bool, now: datetime) -> Memory:
+def _for_new_pods(seen: Observation, memory: Memory, rolls: bool, now: datetime) -> Memory:
     """A revision is made for one image. So its upgrade begins again if one `kubectl apply` changed
-    the revision and the image, or if the spec was edited after the image changed."""
+    the revision and the image, or if the spec was edited after the image changed. `rolls` means
+    that the workload's own rollout comes first."""
     if memory.update_revision in ("", memory.stable_revision):
         return memory
-    just_begun = seconds_since(memory.upgrade_started_at, now) <= SAME_APPLY_SECONDS
     # With a fallback revision, the rollout is the one that the operator started.
-    same_apply = just_begun and not memory.fallback_revision and rolls
+    is_one_apply = same_apply.has_just_begun(memory, now) and not memory.fallback_revision and rolls
     edited = seen.generation != memory.accepted_generation
-    if same_apply or (edited and _has_other_image(seen, memory)):
+    if is_one_apply or (edited and _has_other_image(seen, memory)):
         return msgspec.structs.replace(memory, update_revision="")
     return memory
 
@@ -178,5 +184,4 @@ def _for_new_image(seen: Observation, memory: Memory, rolls: bool, now: datetime
 def _has_other_image(seen: Observation, memory: Memory) -> bool:
     """Returns whether new pods have another image than the upgrade's revision was made for."""
     known, base = entry(memory, memory.update_revision), current_base(seen)
-    made_for = known.base.image if known and known.artifact and known.base else ""
-    return base is not None and made_for not in ("", base.image)
+    return bool(known and known.artifact and base and base.is_other_image(known.base))

@@ -16,6 +16,7 @@ from hotupgrade_api.resource_status import HistoryEntry
 from hotupgrade_api.revision import program_of, revision_of
 from hotupgrade_api.stop_first import StartedVersion
 from hotupgrade_operator.objects.kube.timestamps import format_time
+from hotupgrade_operator.objects.records.data_version import DataVersion
 from hotupgrade_operator.release.model.image_source import follows_workload, name_with_digest
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
@@ -33,18 +34,22 @@ def with_started(seen: Observation) -> Memory:
     if named and named.hot_upgrade != seen.uid and not follows_workload(seen.spec.artifact):
         lacks_stable = memory.stable_revision == IMAGE_REVISION
         if lacks_stable and named.stable and not entry(memory, named.stable.revision):
-            memory = _with_stable(memory, _entry_of(named.stable))
-        if named.started:
+            memory = _with_stable(memory, _entry_of(named.stable, named))
+        if named.started and not named.token:
             started = StartedVersion(revision=named.started.revision, pods=named.pods)
-            added = [_entry_of(named.started)]
+            added = [_entry_of(named.started, named)]
     if not started.revision or memory.started.revision or entry(memory, started.revision):
         return memory
     return replace(memory, started=started, history=[*memory.history, *added])
 
 
-def _entry_of(config: BootConfig) -> HistoryEntry:
+def _entry_of(config: BootConfig, record: DataVersion) -> HistoryEntry:
     return HistoryEntry(
-        revision=config.revision, version=config.version, artifact=config.artifact, base=config.base
+        revision=config.revision,
+        version=config.version,
+        artifact=config.artifact,
+        base=config.base,
+        superseded=record.superseded,
     )
 
 

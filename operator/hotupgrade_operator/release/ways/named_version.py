@@ -8,45 +8,82 @@ from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.launcher_status import Base
 from hotupgrade_api.resource_status import RememberedStatus
 from hotupgrade_api.revision import program_of
+from hotupgrade_api.spec import OnFetchFailure
+from hotupgrade_operator.objects.kube.resource import WORKLOAD_KINDS
 from hotupgrade_operator.objects.records import running_version
 from hotupgrade_operator.release.model.image_source import follows_workload
-from hotupgrade_operator.release.model.origin import is_other_release
-from hotupgrade_operator.release.model.revisions import Target, from_history
+from hotupgrade_operator.release.model.revisions import Target, entry, from_history
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.release.validation.workload import APPS
+
+
+def needed_revision(wanted: Wanted, memory: RememberedStatus) -> str:
+    """Returns the newest named version that new pods start; empty if they start their image's."""
+    if follows_workload(wanted.seen.spec.artifact):
+        return ""
+    newest_first = memory.fallback_revision, memory.started.revision, memory.stable_revision
+    named = (each for each in newest_first if program_of(each) not in ("", IMAGE_REVISION))
+    found = (from_history(memory, each) for each in named)
+    return next((e.revision for e in found if not (e.image or _has_ended(wanted, memory, e))), "")
 
 
 def data_revision(wanted: Wanted, memory: RememberedStatus) -> str:
     """Returns the named version that a new pod must get, because its image's program may be older
     than the data. The chart's admission-data.yaml refuses a pod that the webhook has missed."""
-    if follows_workload(wanted.seen.spec.artifact) or not wanted.delivery.keeps_data:
-        return ""
-    newest_first = memory.fallback_revision, memory.started.revision, memory.stable_revision
-    named = (each for each in newest_first if program_of(each) not in ("", IMAGE_REVISION))
-    known = (from_history(memory, each) for each in named)
-    return next((e.revision for e in known if not (e.image or _is_superseded(wanted, e))), "")
+    return needed_revision(wanted, memory) if wanted.delivery.keeps_data else ""
 
 
-def _is_superseded(wanted: Wanted, version: Target) -> bool:
-    """Returns whether new pods have another image than it was made for, so none would get it. The
-    template alone cannot tell: a webhook may rename its image, or a rollout be unfinished."""
-    base, image = version.base_image, wanted.app.image
-    if not base or image in ("", base) or any(p.first_image in ("", base) for p in wanted.pods):
+def unrecorded_revision(wanted: Wanted, memory: RememberedStatus) -> str:
+    """Returns the named version that only the status has. The same policy guards that."""
+    revision, record = needed_revision(wanted, memory), wanted.seen.workload.data_version
+    is_known = from_history(memory, revision).artifact is not None
+    return revision if is_known and not (record and record.has(program_of(revision))) else ""
+
+
+def can_record(wanted: Wanted) -> bool:
+    ref = wanted.seen.spec.workload_ref
+    return wanted.seen.workload.found and ref.api_version == APPS and ref.kind in WORKLOAD_KINDS
+
+
+def is_superseded(memory: RememberedStatus, revision: str) -> bool:
+    found = entry(memory, revision)
+    return found is not None and found.superseded
+
+
+def _has_ended(wanted: Wanted, memory: RememberedStatus, version: Target) -> bool:
+    """Returns whether another program has followed it in all pods. The template alone cannot tell:
+    a webhook may rename its image, or a rollout be unfinished."""
+    if not is_superseded(memory, version.revision) or wanted.app.image == version.base_image:
         return False
-    if wanted.pods and not wanted.seen.workload.rolling:
-        return True
-    return not wanted.seen.memory.data_revision and is_other_release(image, base)
+    if any(pod.first_image in ("", version.base_image) for pod in wanted.pods):
+        return False
+    return all(pod.agent.base.is_other_image(version.base) for pod in wanted.pods if pod.agent)
+
+
+def to_boot(wanted: Wanted, version: Target) -> BootConfig | None:
+    """Returns what a pod starts with if the status does not know the version; None if its image
+    decides. An app with data waits for its artifact, whatever spec.newPods says."""
+    if version.artifact is None or version.image:
+        return None
+    chosen = wanted.spec.new_pods.on_fetch_failure
+    return BootConfig(
+        revision=program_of(version.revision),
+        version=version.version,
+        artifact=version.artifact,
+        base=version.base or Base(),
+        on_fetch_failure=(OnFetchFailure.WAIT if wanted.delivery.keeps_data else chosen).value,
+    )
 
 
 def version_to_restore(wanted: Wanted, revision: str) -> BootConfig | None:
-    """Returns what a restored pod starts with once this revision may have changed its data; None if
-    its image decides. It waits for its artifact, whatever spec.newPods says."""
-    return _boot_config(_known(wanted, revision)) if wanted.delivery.keeps_data else None
+    """Returns what a restored pod starts with once it has had this revision."""
+    return to_boot(wanted, known(wanted, revision))
 
 
 def version_to_publish(wanted: Wanted, pod: AssessedPod, revision: str) -> str | None:
     """Corrects the annotation of objects/records/running_version.py after a rollback or an upgrade
-    side by side, which have no permit to stop. Adds it to a pod with data that has got its version
-    at its creation, or from an earlier release. Empty: it is removed. None: it stays, also if the
+    side by side, which have no permit to stop. Adds it to a pod that has got its version at its
+    creation, or from an earlier release. Empty: it is removed. None: it stays, also if the
     status does not know the pod's revision."""
     noted = running_version.read(pod.named_version) if pod.named_version else None
     may_have_data = program_of(revision), program_of(wanted.memory.started.revision)
@@ -54,23 +91,12 @@ def version_to_publish(wanted: Wanted, pod: AssessedPod, revision: str) -> str |
         return None
     if noted is None:
         return running_version.encode(version_to_restore(wanted, revision)) or None
-    known = _known(wanted, revision)
-    if program_of(revision) == IMAGE_REVISION or known.image:
+    found = known(wanted, revision)
+    if program_of(revision) == IMAGE_REVISION or found.image:
         return ""
-    return running_version.encode(_boot_config(known)) or None
+    return running_version.encode(to_boot(wanted, found)) or None
 
 
-def _known(wanted: Wanted, revision: str) -> Target:
+def known(wanted: Wanted, revision: str) -> Target:
     is_target = revision == wanted.target.revision
     return wanted.target if is_target else from_history(wanted.memory, revision)
-
-
-def _boot_config(known: Target) -> BootConfig | None:
-    if known.artifact is None or known.image:
-        return None
-    return BootConfig(
-        revision=program_of(known.revision),
-        version=known.version,
-        artifact=known.artifact,
-        base=known.base or Base(),
-    )

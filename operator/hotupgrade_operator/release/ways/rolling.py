@@ -15,10 +15,10 @@ from enum import Enum, auto
 
 from msgspec.structs import replace
 
-from hotupgrade_api.artifact import OciSource
+from hotupgrade_api.artifact import IMAGE_REVISION, OciSource
 from hotupgrade_api.image_status import ResolvedImage
 from hotupgrade_api.resource import ANNOTATION_ROLLED
-from hotupgrade_api.resource_status import Rollout
+from hotupgrade_api.resource_status import RememberedStatus, Rollout
 from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
 from hotupgrade_operator.objects.workload import Workload
@@ -31,7 +31,7 @@ from hotupgrade_operator.release.model.image_process import moved_tag
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.resolution import Resolved
-from hotupgrade_operator.release.model.revisions import Target
+from hotupgrade_operator.release.model.revisions import Target, entry
 from hotupgrade_operator.release.model.standing import (
     FINISHED,
     IN_FLIGHT,
@@ -50,6 +50,10 @@ MOST_TRIES = 3
 # After the first one that was undone, and after the second. The third is the last.
 PAUSES_SECONDS = (60.0, 600.0)
 RETRY_SECONDS = 10.0  # after the API server refused the annotation
+WITH_EDIT = Obstacle(
+    Cause.REQUIRES_RESTART,
+    Finding("", "the pod template changes together with the version", id=CauseId.TEMPLATE_CHANGED),
+)
 
 
 class Replacement(Enum):
@@ -125,6 +129,24 @@ def token_of(uid: str, memory: Memory, target: Target) -> str:
     return f"{target.revision}.{uid.partition('-')[0]}.{memory.attempt}"
 
 
+def token_of_fallback(memory: RememberedStatus) -> str:
+    """Returns the token of the template whose pods start status.fallbackRevision. It is empty if no
+    rolling update was started for that, as in a workload without pods: then all new pods do."""
+    token, revision = memory.rollout.token, memory.fallback_revision
+    return token if memory.rollout.count and revision and token.startswith(f"{revision}.") else ""
+
+
+def is_unfinished(wanted: Wanted, memory: Memory) -> bool:
+    """Returns whether the operator's rolling update for a named version goes on. It may wait for a
+    pod whose version is no longer wanted. Only a deletion frees a StatefulSet, as with an image."""
+    workload, last = wanted.seen.workload, memory.rollout
+    revision = last.token.partition(".")[0]
+    is_of_version = revision == IMAGE_REVISION or entry(memory, revision) is not None
+    goes_on = workload.token == last.token and workload.rolling and not last.ended
+    is_named = wanted.release is Release.NAMED and is_of_version
+    return is_named and goes_on and not wanted.delivery.rules.is_ordered
+
+
 def after_moved_tag(wanted: Wanted) -> list[StartRollingUpdate]:
     """Replaces pods that got the command of the tag's former image. The webhook could not know."""
     workload, spec = wanted.seen.workload, wanted.spec
@@ -166,6 +188,8 @@ def _remaining_obstacle(
     """Says why the unfinished pods roll; None if they go hot, or new pods would not help."""
     if not rollback and wanted.step(memory) is not None:
         return None
+    if not rollback and any(pod.is_outgoing for pod, _ in left):
+        return WITH_EDIT
     if wanted.delivery.obstacles:
         left = tuple((p, Standing.WAITING if waits_in_vain(p, at) else at) for p, at in left)
     if _hot_upgrades_continue(wanted, left):

@@ -171,7 +171,8 @@ type Command struct {
 	PreStop   []string `json:"preStop,omitempty"`
 	OpenPorts []uint16 `json:"openPorts,omitempty"`
 
-	UnlessServing bool `json:"unlessServing,omitempty"`
+	UnlessServing   bool `json:"unlessServing,omitempty"`
+	IdentifyProgram bool `json:"identifyProgram,omitempty"`
 
 	Configuration *Configuration `json:"configuration,omitempty"`
 
@@ -289,8 +290,9 @@ type UpgradeStatus struct {
 }
 
 type Base struct {
-	Image  string `json:"image,omitempty"`
-	SHA256 string `json:"sha256,omitempty"`
+	Image   string `json:"image,omitempty"`
+	SHA256  string `json:"sha256,omitempty"`
+	Program string `json:"program,omitempty"`
 }
 
 type LauncherStatus struct {

@@ -1,10 +1,7 @@
 package program
 
 import (
-	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
 	"sync"
 
 	"hotupgrade.io/launcher/internal/image/artifact"
@@ -13,8 +10,7 @@ import (
 )
 
 // A Container knows the versions that a container starts with: that of its image, and the one that is committed in the
-// store. A committed revision applies only to the base for which it was made: the image's name, and the digest of the file
-// that the revision replaces.
+// store. A committed revision applies only to the base for which it was made; see artifact.Supersedes.
 type Container struct {
 	Own     Spec   // the command as the image has it
 	Image   string // the image's name
@@ -47,7 +43,11 @@ func (c *Container) Committed() (spec Spec, superseded string) {
 		}
 		record.OwnProgram = true
 	} else {
-		c.ComputeBase(record.Program.Replaces)
+		if c.Image == "" { // a host has no image that could get another name
+			c.ComputeBase(record.Program.Replaces)
+		} else {
+			c.IdentifyProgram(record.Program.Replaces, record.Base)
+		}
 		base, _ := c.Base()
 		if why := artifact.Supersedes(base, *record); why != "" {
 			return c.Own, why
@@ -78,9 +78,28 @@ func (c *Container) Has(revision string) bool { return protocol.ProgramOf(revisi
 // ComputeBase hashes the image's file that a revision replaces, unless that is known.
 func (c *Container) ComputeBase(replaces string) {
 	if base, word := c.Base(); base.SHA256 == "" || word != replaces {
-		c.SetBase(protocol.Base{Image: c.Image, SHA256: imageDigest(c.Own.Argv, replaces)}, replaces)
+		c.SetBase(protocol.Base{Image: c.Image, SHA256: fileDigest(commandWord(c.Own.Argv, replaces))}, replaces)
 		c.Changed()
 	}
+}
+
+// IdentifyProgram is like ComputeBase, but also sets Base.Program. That may mean hashing a large folder, so it is taken from
+// madeFor if that is this image.
+func (c *Container) IdentifyProgram(replaces string, madeFor protocol.Base) {
+	c.ComputeBase(replaces)
+	base, _ := c.Base()
+	switch {
+	case base.Program != "":
+		return
+	case replaces == "" || replaces == commandWord(c.Own.Argv, replaces):
+		base.Program = base.SHA256
+	case madeFor.Program != "" && madeFor.Image == base.Image && madeFor.SHA256 == base.SHA256:
+		base.Program = madeFor.Program
+	default:
+		base.Program = programDigest(replaces)
+	}
+	c.SetBase(base, replaces)
+	c.Changed()
 }
 
 // Base returns the last result of ComputeBase, and its argument.
@@ -95,26 +114,4 @@ func (c *Container) SetBase(base protocol.Base, replaces string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.base, c.replaces = base, replaces
-}
-
-// imageDigest returns "" if the file cannot be read. A folder changes while its program runs, so for a folder it hashes the
-// command's first word, which may be an interpreter.
-func imageDigest(argv []string, replaces string) string {
-	word := argv[0]
-	if slices.Contains(argv, replaces) && !artifact.IsFolder(replaces) {
-		word = replaces
-	}
-	if found, err := exec.LookPath(word); err == nil {
-		word = found
-	}
-	file, err := os.Open(word)
-	if err != nil {
-		return ""
-	}
-	defer file.Close()
-	sum, err := artifact.Digest(file)
-	if err != nil {
-		return ""
-	}
-	return sum
 }

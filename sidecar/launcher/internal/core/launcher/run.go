@@ -166,7 +166,8 @@ func (l *Launcher) startFirst() error {
 	}
 	l.locked(func() { l.firstStart = processone.WatchFirstStart(l.config) })()
 	err := l.StartServing(spec)
-	if err != nil && spec.Program != nil && !l.isStopping() {
+	// A pod must not turn ready with an older program: a rollout would go on, and the program may damage newer data.
+	if err != nil && spec.Program != nil && !l.isStopping() && !l.config.InPod() {
 		supersede(err.Error())
 		err = l.StartServing(l.container.Own)
 	}

@@ -67,6 +67,9 @@ func (l *Launcher) start(c protocol.Command) *protocol.LauncherError {
 	if c.Program != nil {
 		spec.Program, spec.Revision = c.Program, c.Revision
 		l.container.ComputeBase(c.Program.Replaces)
+		if c.IdentifyProgram {
+			l.container.IdentifyProgram(c.Program.Replaces, protocol.Base{})
+		}
 	}
 	if l.container.Has(c.Revision) || c.Configuration != nil && c.Revision != "" && !l.container.Paired { // the image's own program has revisions, too
 		spec.Revision = c.Revision

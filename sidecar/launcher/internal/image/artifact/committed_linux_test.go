@@ -45,6 +45,16 @@ func TestReadCurrentReturnsNilForCommittedImage(t *testing.T) {
 	}
 }
 
+func TestAnotherImageKeepsARevisionOnlyWithTheSameProgram(t *testing.T) {
+	record := protocol.RevisionRecord{Revision: "r", Base: protocol.Base{Image: "app:1", SHA256: "python", Program: "aa"}}
+	for program, applies := range map[string]bool{"aa": true, "bb": false, "": false} {
+		here := protocol.Base{Image: "app:2", SHA256: "python", Program: program}
+		if why := Supersedes(here, record); (why == "") != applies {
+			t.Errorf("program %q: %q", program, why)
+		}
+	}
+}
+
 func TestRevisionAppliesOnlyToItsBase(t *testing.T) {
 	here := protocol.Base{Image: "app:1", SHA256: "aa"}
 	for want, base := range map[string]protocol.Base{

@@ -7,7 +7,7 @@ from hotupgrade_api.artifact import Artifact, HttpSource, OciSource, Source
 from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.image_status import ResolvedImage
 from hotupgrade_api.launcher_status import Base
-from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
+from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus, Rollout
 from hotupgrade_api.revision import revision_of
 from hotupgrade_api.spec import (
     HotUpgradeSpec,
@@ -48,8 +48,51 @@ def test_boots_its_own_image_where_nothing_was_upgraded_yet() -> None:
     assert boot_config(spec(), HotUpgradeStatus(), 1, "app:1").revision == "image"
 
 
-def test_boots_its_own_image_where_the_revision_holds_for_another() -> None:
-    assert boot_config(spec(), STATUS, 1, "app:2").revision == "image"
+@pytest.mark.parametrize(
+    ("image", "known", "is_offered"),
+    [
+        (f"app:1@sha256:{'1' * 64}", {}, True),
+        ("mirror/app:1", {}, True),
+        ("app:1-patched", {}, True),
+        ("app:2", {"base": Base(image="app:1")}, False),
+        ("app:3", {"superseded": True}, False),
+        ("app:1", {"superseded": True}, True),
+        ("mirror/app:1", {"superseded": True}, True),
+    ],
+)
+def test_pod_with_another_image_gets_the_version_if_it_may_have_the_same_program(
+    image, known, is_offered
+):
+    history = [msgspec.structs.replace(STATUS.history[0], **known)]
+    boot = boot_config(spec(), msgspec.structs.replace(STATUS, history=history), 1, image)
+    assert boot.artifact == (OLD if is_offered else None)
+
+
+TOKEN = f"{revision_of(NEW)}.u.2"
+IN_FALLBACK = msgspec.structs.replace(
+    STATUS,
+    fallback_revision=revision_of(NEW),
+    accepted_generation=1,
+    rollout=Rollout(token=TOKEN, count=1),
+    history=[*STATUS.history, HistoryEntry(revision=revision_of(NEW), artifact=NEW, base=BASE)],
+)
+
+
+@pytest.mark.parametrize("which", NewPodsRevision)
+@pytest.mark.parametrize(
+    ("token", "status", "boots"),
+    [
+        (TOKEN, {}, NEW),
+        ("", {}, OLD),
+        (f"{revision_of(NEW)}.u.1", {}, OLD),
+        ("", {"data_revision": revision_of(NEW)}, NEW),
+        ("", {"rollout": Rollout()}, NEW),
+    ],
+    ids=["its template", "the template before", "an earlier attempt", "with data", "without pods"],
+)
+def test_only_the_template_of_a_fallback_starts_its_version(which, token, status, boots):
+    known = msgspec.structs.replace(IN_FALLBACK, **status)
+    assert boot_config(spec(which), known, 1, "app:1", token=token).artifact == boots
 
 
 @pytest.mark.parametrize(("rejected", "revision"), [(False, NEW), (True, OLD)])
@@ -97,7 +140,7 @@ def test_container_image_is_booted_if_it_is_known_and_the_pod_may_wait_for_it(
     [("mirror/web", OnFetchFailure.WAIT), ("web", OnFetchFailure.BOOT_IMAGE)],
     ids=["digest-of-another-repository", "boot-image"],
 )
-def test_pod_starts_its_own_program_first_only_if_it_has_no_newer_data(
+def test_pod_starts_its_own_program_first_only_with_boot_image_and_without_newer_data(
     repository, on_fetch_failure, has_data
 ):
     pinned = f"{repository}@sha256:{'5' * 64}"
@@ -110,7 +153,8 @@ def test_pod_starts_its_own_program_first_only_if_it_has_no_newer_data(
         data_revision=entry.revision if has_data else "",
     )
     chosen = msgspec.structs.replace(spec(), new_pods=NewPods(on_fetch_failure=on_fetch_failure))
-    assert boot_config(chosen, status, 1, "app:1").artifact == (wanted if has_data else None)
+    waits = has_data or on_fetch_failure is OnFetchFailure.WAIT
+    assert boot_config(chosen, status, 1, "app:1").artifact == (wanted if waits else None)
 
 
 def test_pod_with_newer_data_waits_for_a_fetch_that_fails():

@@ -141,7 +141,7 @@ def test_different_replaced_files_do_not_change_the_base() -> None:
     w.settle()
     known = entry(w.seen.status, revision_of(GOOD))
     assert known is not None
-    assert known.base == Base(image="app:1")
+    assert (known.base.image, known.base.sha256) == ("app:1", "")
 
 
 def roll_out(w: World, image: str) -> None:

@@ -1,0 +1,70 @@
+"""Decides which images a named version is for: those with the program that it has replaced.
+
+Only a pod can see its image's program, and its launcher decides with that. The history keeps what
+the pods have reported, so that the webhook can pass it to the next pod.
+"""
+
+import dataclasses
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
+from hotupgrade_api.agent_messages import AgentStatus
+from hotupgrade_api.artifact import IMAGE_REVISION
+from hotupgrade_api.launcher_status import Base
+from hotupgrade_api.resource_status import HistoryEntry
+from hotupgrade_api.revision import program_of
+from hotupgrade_operator.release.model.history import Remembered
+from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.model.origin import is_other_release
+from hotupgrade_operator.release.model.revisions import Target
+from hotupgrade_operator.release.model.standing import Standing, Standings
+
+
+def may_apply(base: Base, image: str, *, superseded: bool) -> bool:
+    """Returns whether a new pod with this image is to fetch the version. `superseded` means that
+    another program has followed it: then later releases must not depend on its source."""
+    if base.image in ("", image):
+        return True
+    is_later = superseded and is_other_release(image, base.image)
+    return bool(base.program or base.sha256) and not is_later
+
+
+def with_proven_base(target: Target, standings: Standings) -> Target:
+    """Adds the digest of the file that the artifact replaces, as the launchers report it. From then
+    on, an image with the same name but another file counts as another image. All launchers must
+    report the same digest: one pod alone must not decide what the others boot."""
+    bases = {pod.agent.base for pod, at in standings if at is Standing.DONE and pod.agent}
+    if target.artifact is None or target.image or len(bases) != 1:
+        return target
+    return dataclasses.replace(target, base=bases.pop())
+
+
+def with_reports(seen: Observation, memory: Remembered) -> Remembered:
+    """Brings the versions that new pods may get up to date with what running pods report."""
+    in_use = memory.stable_revision, memory.started.revision, memory.update_revision
+    if not any(each.revision in in_use and _is_named(each) for each in memory.history):
+        return memory
+    pods = sorted(seen.pods, key=lambda pod: pod.created, reverse=True)
+    agents = [pod.agent for pod in pods if pod.agent and pod.agent.launcher and not pod.terminating]
+    history = [_reported(e, agents) if e.revision in in_use else e for e in memory.history]
+    return replace(memory, history=history)
+
+
+def _is_named(known: HistoryEntry) -> bool:
+    return known.artifact is not None and not known.image
+
+
+def _reported(known: HistoryEntry, agents: Sequence[AgentStatus]) -> HistoryEntry:
+    """`agents` begins with that of the newest pod."""
+    if not (_is_named(known) and known.base and agents):
+        return known
+    base, newest = known.base, agents[0]
+    own = (each.base for each in agents if each.revision == known.revision)
+    digests = {each.program for each in own if each.program and each.image == base.image}
+    if len(digests) == 1:
+        base = replace(base, program=digests.pop())
+    runs_own = program_of(newest.revision) == IMAGE_REVISION
+    is_other = newest.base.is_other_image(base)
+    # A later named version may run on the other image. That does not bring this one back.
+    return replace(known, base=base, superseded=is_other and (runs_own or known.superseded))

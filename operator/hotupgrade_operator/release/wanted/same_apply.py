@@ -1,0 +1,74 @@
+"""Decides what happens if one apply changes both the pod template and the named version.
+
+They belong together: the new program may need a new variable, and the old one may not know a new
+argument. The pods are replaced anyway, so the version comes with the rolling update, as an image
+would. If only a hot upgrade may bring it, that waits for the new pods.
+"""
+
+from datetime import datetime
+from enum import Enum, auto
+
+from msgspec.structs import replace
+
+from hotupgrade_api.revision import program_of
+from hotupgrade_api.spec import HotUpgradeSpec
+from hotupgrade_operator.objects.kube.timestamps import seconds_since
+from hotupgrade_operator.release.delivery.table import is_gated, may_roll
+from hotupgrade_operator.release.model import history
+from hotupgrade_operator.release.model.condition import DECIDED
+from hotupgrade_operator.release.model.memory import Memory
+from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.model.revisions import entry, is_rejected, wanted_revision
+from hotupgrade_operator.release.model.wanted import AssessedPod
+
+SAME_APPLY_SECONDS = 30.0  # one apply writes HotUpgrade and workload within this time
+# A program that lacks a variable may fail before the workload is written. A later edit must not
+# roll out a version that was rejected for a good reason.
+FAILED_EARLY_SECONDS = 10.0
+
+
+class Edit(Enum):
+    """How a release that has not become stable meets an edit of the pod template."""
+
+    NONE = auto()
+    BRINGS_VERSION = auto()
+    COMES_FIRST = auto()
+
+
+def has_just_begun(memory: Memory, now: datetime) -> bool:
+    return seconds_since(memory.upgrade_started_at, now) <= SAME_APPLY_SECONDS
+
+
+def without_early_rejection(seen: Observation, memory: Memory, now: datetime) -> Memory:
+    known = entry(memory, memory.rejected_revision)
+    if not (known and _rolls_out_edit(seen)) or known.reason in DECIDED or memory.started.revision:
+        return memory
+    is_early = seconds_since(known.time, now) <= FAILED_EARLY_SECONDS
+    return history.without_rejection(memory) if is_early else memory
+
+
+def find_edit(seen: Observation, spec: HotUpgradeSpec, memory: Memory, now: datetime) -> Edit:
+    revision = wanted_revision(spec.artifact, memory)
+    is_stable = program_of(revision) == program_of(memory.stable_revision)
+    if is_stable or is_rejected(memory, revision, seen.generation) or not _rolls_out_edit(seen):
+        return Edit.NONE
+    is_new = memory.update_revision != revision or has_just_begun(memory, now)
+    if may_roll(spec) and not is_gated(spec):
+        return Edit.BRINGS_VERSION if is_new or memory.fallback_revision == revision else Edit.NONE
+    # If the stable version crashes with the edit, the rollout waits for the new one.
+    is_stuck = any(pod.keeps_crashing and not pod.is_ending for pod in seen.pods)
+    return Edit.COMES_FIRST if is_new and not is_stuck else Edit.NONE
+
+
+def with_outgoing(pods: tuple[AssessedPod, ...], revision: str) -> tuple[AssessedPod, ...]:
+    """For BRINGS_VERSION: marks the pods that were not created with the version."""
+    return tuple(
+        pod if pod.boot_revision == program_of(revision) else replace(pod, is_outgoing=True)
+        for pod in pods
+    )
+
+
+def _rolls_out_edit(seen: Observation) -> bool:
+    workload = seen.workload
+    is_edited = seen.memory.known_template not in ("", workload.own_template_digest)
+    return is_edited and workload.rolling and not workload.unrollable
