@@ -20,6 +20,7 @@ from hotupgrade_api.http_url import without_secrets
 
 CHUNK_BYTES = 256 << 10
 PARTIAL_CONTENT, REQUEST_TIMEOUT, NOT_IMPLEMENTED = 206, 408, 501
+NO_ANSWER = "the server does not answer in time"
 MEDIA_TYPE = re.compile(r"[a-z]{1,20}/[a-z0-9.+-]{1,80}")
 
 
@@ -72,7 +73,8 @@ class Download:
             # TLS that has already brought a part is configured rightly.
             is_bad_tls = isinstance(error, ssl.SSLError) and not self.file.size
             is_final = is_bad_tls or isinstance(error, ProxyRefused | ValueError)
-            raise DownloadError(str(error) or type(error).__name__, not is_final) from error
+            kind = NO_ANSWER if isinstance(error, TimeoutError) else type(error).__name__
+            raise DownloadError(str(error) or kind, not is_final) from error
         return self._digest.hexdigest()
 
     def restart(self) -> None:

@@ -46,7 +46,7 @@ def for_workload(wanted: Wanted, memory: Memory, now: datetime) -> list[StartRol
     """Replaces pods of which none can check the spec's source. It does so once: another controller
     may remove the annotation."""
     found, workload = wanted.resolution, wanted.seen.workload
-    if not (isinstance(found, CheckingSource) and found.token):
+    if not isinstance(found, CheckingSource) or found.token in ("", workload.token):
         return []
     last = rolling.current(workload, memory.rollout, found.token)
     is_repeated = rolling.had_no_effect(workload, last) and not rolling.pauses(workload, last, now)

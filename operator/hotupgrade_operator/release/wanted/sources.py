@@ -171,7 +171,7 @@ def _resolution(
     seen: Observation, spec: HotUpgradeSpec, known: KnownDigest, state: SourceStatus, now: datetime
 ) -> CheckingSource | BadSource:
     files = known.files
-    what = f"the source of {files.version}" if files.version else "the new source"
+    what = f"the new source of {files.version}" if files.version else "the new source"
     if state.reason:
         text = f"cannot use {what}: {state.pod}: {state.message}"
         if state.reason == FailureReason.DIGEST_MISMATCH:
@@ -180,7 +180,8 @@ def _resolution(
                 "must be that of the new file"
             )
         return BadSource(text, reason=state.reason)
-    what += f", because its digest is that of version {known.version}"
+    if known.version != files.version:
+        what += f", because its digest is that of version {known.version}"
     pods, waited = _injected(seen), seconds_since(state.time, now)
     if not seen.pods or any(may_use(pod, files) for pod in pods):
         return CheckingSource(f"{'a pod' if seen.pods else 'the first pod'} checks {what}")
@@ -188,7 +189,8 @@ def _resolution(
     token, starts = TOKEN + state.source, any(_may_answer_soon(pod, now) for pod in pods)
     is_rolling = seen.workload.token == token and seen.workload.rolling
     if waited < spec.progress_deadline_seconds:
-        if why and not starts and seen.workload.token != token and _may_replace(seen, spec):
+        is_due = why and not starts and seen.workload.token != token and _may_replace(seen, spec)
+        if is_due or (why and is_rolling):
             text = f"a new pod will check {what}; a rolling update replaces the pods: {why}"
             return CheckingSource(text, token=token)
         if starts or is_rolling or waited < SILENT_SECONDS:

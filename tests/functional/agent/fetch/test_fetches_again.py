@@ -159,7 +159,7 @@ async def test_patience_ends_with_the_last_error_and_how_often_it_was_tried(tmp_
 
 async def test_retries_end_in_time_if_the_source_does_not_respond(tmp_path: Path) -> None:
     retries = RetryPolicy(tries=4, first_pause_seconds=0.01, total_seconds=0.2)
-    with Faltering(BODY, HANG) as source, pytest.raises(Failed, match="TimeoutError"):
+    with Faltering(BODY, HANG) as source, pytest.raises(Failed, match="does not answer in time"):
         await stage(artifact(source.url), Store(tmp_path, 1 << 30), retries)
 
 
