@@ -13,8 +13,10 @@ from hotupgrade_api.artifact import (
     SecretRef,
     Source,
 )
+from hotupgrade_api.network_policy import EgressRule, NetworkPolicy
 from hotupgrade_api.revision import revision_of
 from hotupgrade_api.sources import source_id
+from hotupgrade_operator.features.network_policies import own_policies
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.release.model.actions import (
     CheckSource,
@@ -150,6 +152,15 @@ def test_failed_check_is_repeated_in_another_pod_and_stays_reported_meanwhile() 
     assert stable(found.seen.status).artifact == MOVED
 
 
+def test_check_gets_the_network_rules_of_the_spec_that_waits_for_it() -> None:
+    found, rules = released(), NetworkPolicy(egress=[EgressRule(cidr="10.1.2.0/24")])
+    found.apply(spec(MOVED, network_policy=rules))
+    plan = found.reconcile()
+    assert own_policies.rules_in_force(found.planned) == rules
+    assert own_policies.fetched_artifact(found.planned, plan) == MOVED
+    assert own_policies.fetching_pods(found.planned, plan, frozenset()) == {"web-0"}
+
+
 def test_check_that_a_pod_has_lost_begins_again() -> None:
     found = released()
     found.apply(spec(MOVED))
@@ -241,3 +252,18 @@ def test_last_pod_gets_the_corrected_url_after_it_has_checked_it() -> None:
     found.finish()
     found.reconcile()
     assert [each.artifact for each in of_kind(found, CorrectSource)] == [MOVED]
+
+
+def test_new_hot_upgrade_with_the_old_digest_leaves_the_workloads_record() -> None:
+    found = world(GOOD, 2)
+    found.change_workload(hot_upgrade="web")
+    found.settle()
+    found.source_failure = MISMATCH
+    found.lose_status(uid="created-again", spec=spec(STALE))
+    found.settle()
+    assert found.condition("Stalled") == ("True", "DigestMismatch")
+    assert found.seen.workload.data_version.stable.artifact == GOOD
+    found.source_failure = None
+    found.apply(spec(MOVED))
+    found.settle()
+    assert found.seen.workload.data_version.stable.artifact == MOVED
