@@ -17,6 +17,10 @@ NEVER = Handoff(overlap=Overlap.NEVER, rollback_window_seconds=4)
 CLAIMS = {"volumeClaimTemplates": [{"metadata": {"name": "data"}}]}
 ONE_DOWN = {"strategy": {"rollingUpdate": {"maxUnavailable": 1}}}
 RECREATE = {"strategy": {"type": "Recreate"}}
+_CLAIM = {"name": "data", "persistentVolumeClaim": {"claimName": "data"}}
+_APP = {"name": "web", "image": "app:1", "command": ["/app/server"]}
+_POD = {"containers": [_APP | {"volumeMounts": [{"name": "data", "mountPath": "/data"}]}]}
+SHARED = RECREATE | {"template": {"spec": _POD | {"volumes": [_CLAIM]}}}
 SERVER = ProcessGeneration(
     number=1, state=ProcessState.SERVING, sockets=[SocketStatus(address="tcp://0.0.0.0:80")]
 )

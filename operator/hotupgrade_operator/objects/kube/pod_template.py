@@ -255,6 +255,10 @@ class Template(_Fields, frozen=True):
         return changed(other, spec=changed(spec, containers=containers, init_containers=init))
 
 
+class _Ordinals(_Fields, frozen=True):
+    start: int = 0
+
+
 class WorkloadSpec(_Fields, frozen=True):
     """The spec of Deployment, ReplicaSet, StatefulSet or DaemonSet."""
 
@@ -265,6 +269,7 @@ class WorkloadSpec(_Fields, frozen=True):
     strategy: _Strategy = _Strategy()  # of a Deployment
     update_strategy: _Strategy = _Strategy()  # of the sets
     min_ready_seconds: int = 0
+    ordinals: _Ordinals | None = None  # of a StatefulSet
 
     def app(self, container: str) -> Container:
         """Returns the app's container by spec.container, or a nameless one if it is not known."""

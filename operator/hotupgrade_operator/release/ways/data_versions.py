@@ -35,7 +35,7 @@ from hotupgrade_operator.release.model.actions import (
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.metric_results import is_paused
 from hotupgrade_operator.release.model.origin import is_other_release
-from hotupgrade_operator.release.model.revisions import Target
+from hotupgrade_operator.release.model.revisions import Target, from_history
 from hotupgrade_operator.release.model.standing import Standing, runs_its_image
 from hotupgrade_operator.release.model.standings import find_rollback_standings
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
@@ -61,7 +61,7 @@ class DataVersions:
     def of(cls, wanted: Wanted, memory: Memory) -> Self:
         """A pod may get a version without a permit: by a restore, a rolling update or a missed
         webhook. That must count before a failure is judged, or the old version would follow."""
-        data, target = cls(wanted, memory)._with_overtaken_pods(), wanted.target
+        data, target = cls(wanted, memory)._with_overtaken_pods()._with_fallback(), wanted.target
         if program_of(target.revision) == program_of(memory.stable_revision):
             return data
         if not (target.image or data.started.revision) and wanted.is_rejected(memory):
@@ -226,6 +226,16 @@ class DataVersions:
         version = next(known, None) or (wanted.target if is_held else None)
         return self._with_pods(version, names) if version else self
 
+    def _with_fallback(self) -> Self:
+        """In a fallback, every new pod starts its version, whatever the template is by then. A pod
+        may come and go between two reconciles, so each one that is missing counts."""
+        revision, stable = self.memory.fallback_revision, self.memory.stable_revision
+        if program_of(revision) in ("", program_of(stable)):
+            return self
+        if not _is_named(version := from_history(self.memory, revision)):
+            return self
+        return self._with_pods(version, self._pods_that_start(version) | _missing_pods(self.wanted))
+
     def _with_pods(self, version: Target | HistoryEntry, names: set[str]) -> Self:
         if not names or not self.wanted.delivery.keeps_data:
             return self
@@ -262,6 +272,16 @@ def misses_pods(wanted: Wanted, memory: RememberedStatus) -> bool:
     present = sum(pod.started and not pod.is_ending for pod in wanted.pods)
     has_started = memory.started.revision not in ("", memory.stable_revision)
     return has_started and present < (wanted.seen.workload.replicas or 0)
+
+
+def _missing_pods(wanted: Wanted) -> set[str]:
+    """Names the pods that the workload is about to create, as a StatefulSet would name them."""
+    rules, ordinals = wanted.delivery.rules, wanted.seen.workload.spec.ordinals
+    first, present = ordinals.start if ordinals else 0, [p for p in wanted.pods if not p.is_ending]
+    if not rules.is_ordered and len(present) >= rules.replicas:
+        return set()
+    names = {f"{wanted.spec.workload_ref.name}-{first + n}" for n in range(rules.replicas)}
+    return names - {pod.name for pod in present}
 
 
 def _is_named(target: Target) -> bool:

@@ -14,13 +14,8 @@ from hotupgrade_operator.release.model.actions import SetPermit, StoreVersion
 from hotupgrade_operator.release.rollout.decision import Goal
 from tests.worlds.followed_image import FOLLOWS
 from tests.worlds.image_world import digest
-from tests.worlds.stopping_world import CLAIMS, NEVER, RECREATE, run, stopping
+from tests.worlds.stopping_world import CLAIMS, NEVER, SHARED, run, stopping
 from tests.worlds.world import BAD, GOOD, pod, world
-
-CLAIM = {"name": "data", "persistentVolumeClaim": {"claimName": "data"}}
-APP = {"name": "web", "image": "app:1", "command": ["/app/server"]}
-POD = {"containers": [APP | {"volumeMounts": [{"name": "data", "mountPath": "/data"}]}]}
-SHARED = RECREATE | {"template": {"spec": POD | {"volumes": [CLAIM]}}}
 
 
 def releasing(pods, kind="StatefulSet", **more):
