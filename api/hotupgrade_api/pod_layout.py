@@ -34,6 +34,11 @@ PULL_CONTAINER = "hotupgrade-pull"
 BOOT_CONTAINER = "hotupgrade-boot"
 AGENT_CONTAINER = "hotupgrade-agent"
 BOOT_AND_AGENT = (INSTALL_CONTAINER, IMAGE_CONTAINER, BOOT_CONTAINER, AGENT_CONTAINER)
+# Boot's termination message for a pod that must be replaced. The operator recognises this text.
+LOST_SANDBOX = (
+    "cannot boot: this pod was restarted before a migration, which may no longer be wanted; "
+    "the operator replaces the pod, or you can delete it"
+)
 
 STORE_VOLUME = "hotupgrade-store"
 STORE_MEMORY_VOLUME = "hotupgrade-store-memory"

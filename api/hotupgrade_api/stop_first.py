@@ -70,11 +70,13 @@ class Gap(Wire, frozen=True, kw_only=True):
     """While this file exists, the kubelet's readiness probe passes before ready_until. Its liveness
     probe passes until the new process has run for start_seconds, and then goes to that process.
     If the process listens, those seconds begin no sooner than at closed_until, because it may need
-    a caller who has to wait until then."""
+    a caller who has to wait until then. With guards_data, the pod's spec may have a migration that
+    nobody has allowed to run yet."""
 
     ready_until: UnixSeconds = 0.0
     start_seconds: int | None = None  # None: no limit
     closed_until: UnixSeconds = 0.0
+    guards_data: bool = False
 
 
 class Start(Wire, frozen=True, kw_only=True):

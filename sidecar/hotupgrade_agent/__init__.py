@@ -5,6 +5,7 @@ The modules and packages. Each may import only those listed before it (`make lin
     upgrade      decides what happens next in an upgrade; no IO
     http         the HTTP/1 client of probes and downloads
     install      puts the launcher into the store; boot as a hook
+    sandbox_guard  keeps a new sandbox from running a migration too early
     certificate  the agent's own key and certificate
     settings     the environment, parsed once
     watched_objects  whether the app's ConfigMaps and Secrets have changed

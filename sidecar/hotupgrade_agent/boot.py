@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from hotupgrade_agent.fetch.retry import BOOT_RETRIES, FIRST_RETRIES, RetryPolicy
 from hotupgrade_agent.install import RESTORED, install, programs, report
+from hotupgrade_agent.sandbox_guard import must_be_replaced
 from hotupgrade_agent.settings import Settings
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade.failure import Failed, as_fetch_failure, cannot_boot
@@ -15,6 +16,7 @@ from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.artifact import IMAGE_REVISION, Artifact
 from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.plain_text import plain
+from hotupgrade_api.pod_layout import LOST_SANDBOX
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.store_records import RevisionRecord
 
@@ -39,6 +41,9 @@ async def boot(settings: Settings, listen: Listen | None) -> None:
     agent may still reach it through a mesh's proxy. That puts the reason into the pod's status,
     where the operator finds it without a connection. The next run waits until it has the version.
     """
+    if must_be_replaced(settings.store):
+        report(settings.termination_log, LOST_SANDBOX)
+        raise BootFailed(LOST_SANDBOX)
     store = Store(settings.store, settings.store_limit_bytes, settings.app_volumes)
     try:
         for name in programs(settings.install_probe):

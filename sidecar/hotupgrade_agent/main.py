@@ -47,12 +47,29 @@ def lacks_named_version(env: Mapping[str, str]) -> bool:
     return Store(root, layout.STORE_LIMIT_BYTES, []).committed() is None
 
 
+def _has_lost_sandbox(env: Mapping[str, str]) -> bool:
+    root = Path(env.get(layout.ENV_STORE) or layout.STORE_PATH)
+    if not (env.get(layout.ENV_BOOT_IS_HOOK) and any(root.glob("*.json"))):
+        return False  # a new pod has no records, and does not wait for the import
+    from hotupgrade_agent.sandbox_guard import must_be_replaced  # noqa: PLC0415
+
+    return must_be_replaced(root)
+
+
+def danger_to_data(env: Mapping[str, str], *, is_hook: bool) -> str:
+    """Why the container of an agent that has boot as its hook must end; empty if it need not. Only
+    the hook can keep the kubelet from starting the next init container."""
+    if lacks_named_version(env):  # without the launcher, the app cannot start
+        return RESTORED
+    return layout.LOST_SANDBOX if is_hook and _has_lost_sandbox(env) else ""
+
+
 def main() -> None:
     env = os.environ
     verb = sys.argv[1:] if env.get(layout.ENV_BOOT_IS_HOOK) else []
-    if verb and lacks_named_version(env):  # without the launcher, the app cannot start
-        report(Path(env.get(layout.ENV_TERMINATION_LOG) or layout.TERMINATION_LOG), RESTORED)
-        sys.exit(RESTORED)
+    if verb and (why := danger_to_data(env, is_hook=verb == ["boot"])):
+        report(Path(env.get(layout.ENV_TERMINATION_LOG) or layout.TERMINATION_LOG), why)
+        sys.exit(why)
     if verb == ["boot"]:
         sys.exit(boot_as_hook(env))
     is_called = env.get(layout.ENV_KUBELET_CALLS) and not env.get(layout.ENV_BIND_ADDRESS)

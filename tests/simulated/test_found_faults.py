@@ -567,6 +567,15 @@ FOUND = (
         "StatefulSet 1 database Path steps named: broken failed +4 scale-up +2 kill-app"
         " / 4574 two-leaders 3 stale-watches 18 miss-webhook 5",
     ),
+    found(
+        "node-restarts-before-a-migration-that-is-then-undone",
+        "StatefulSet 1 migration Image: good stopping +0 reboot +0 undo / 1",
+    ),
+    found(
+        "sandbox-is-lost-before-the-operator-acts-on-an-undo",
+        "StatefulSet 1 migration Image: good stopping +0 undo +0.4 kill-operator +0 lose-sandbox"
+        " / 2",
+    ),
 )
 
 

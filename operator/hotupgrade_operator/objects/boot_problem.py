@@ -7,7 +7,7 @@ import msgspec
 
 from hotupgrade_api.agent_messages import FailureReason, FetchFailure
 from hotupgrade_api.http_url import without_secrets
-from hotupgrade_api.pod_layout import AGENT_CONTAINER, BOOT_AND_AGENT, BOOT_CONTAINER
+from hotupgrade_api.pod_layout import AGENT_CONTAINER, BOOT_AND_AGENT, BOOT_CONTAINER, LOST_SANDBOX
 from hotupgrade_operator.objects.kube.pod_status import Running, Waiting
 from hotupgrade_operator.objects.records.image_container import STARTING, pull_problem
 
@@ -75,6 +75,13 @@ def agent_problem(statuses: Iterable[InitStatus]) -> str:
         if each.name == AGENT_CONTAINER and (reason in NOT_PULLED or keeps_ending):
             return _problem(each)
     return ""
+
+
+def awaits_replacement(statuses: Iterable[InitStatus]) -> bool:
+    """Returns whether boot has refused a new sandbox: the agent's sandbox_guard.py."""
+    ours = (each for each in statuses if each.name in BOOT_AND_AGENT)
+    ends = (state.terminated for each in ours for state in (each.state, each.last_state))
+    return any(end and LOST_SANDBOX in end.message for end in ends)
 
 
 def launcher_problem(error: str) -> str:

@@ -18,6 +18,7 @@ from hotupgrade_operator.objects.boot_problem import (
     NOT_PULLED,
     InitStatus,
     agent_problem,
+    awaits_replacement,
     boot_problem,
     fetch_failure,
     init_problem,
@@ -183,7 +184,13 @@ class Pod(ObjectName, frozen=True, gc=False):
         errors = (each.runtime_error for each in self.status.container_statuses)
         if why := next(filter(None, map(launcher_problem, errors)), ""):
             return why
-        return "" if self.started else agent_problem(self.status.init_container_statuses)
+        is_of_pod = self.started or self.awaits_replacement
+        return "" if is_of_pod else agent_problem(self.status.init_container_statuses)
+
+    @property
+    def awaits_replacement(self) -> bool:
+        """Returns whether it will never start its app again."""
+        return awaits_replacement(self.status.init_container_statuses)
 
     def is_agent_newer(self, time: str) -> bool:
         """Returns whether the agent has restarted since about this time, or is about to."""

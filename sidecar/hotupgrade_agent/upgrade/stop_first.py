@@ -71,8 +71,17 @@ def gap_file(startup: Startup, journal: Journal | None) -> Gap | None:
     is_closed = is_guarded(journal) and not (stop.withdrawn or has_timeout(journal))
     closed = out_of_services_at(journal, startup) if is_closed else math.inf
     return Gap(
-        ready_until=until, start_seconds=seconds, closed_until=closed if closed < math.inf else 0.0
+        ready_until=until,
+        start_seconds=seconds,
+        closed_until=closed if closed < math.inf else 0.0,
+        guards_data=_migration_waits(journal),
     )
+
+
+def _migration_waits(journal: Journal) -> bool:
+    """Also in a recovery: the pod's spec keeps the new image until the operator takes it back."""
+    init, stop = journal.command.init, journal.reported.stop_first or NONE
+    return init is not None and any(each.changes_data for each in init.runs) and not stop.started
 
 
 def is_guarded(journal: Journal) -> bool:

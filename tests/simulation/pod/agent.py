@@ -9,9 +9,8 @@ from types import SimpleNamespace
 import msgspec
 
 from hotupgrade_agent import boot as real_boot
-from hotupgrade_agent.install import RESTORED
 from hotupgrade_agent.launcher.client import LauncherClient, LauncherUnreachable
-from hotupgrade_agent.main import lacks_named_version
+from hotupgrade_agent.main import danger_to_data
 from hotupgrade_agent.parts import connect
 from hotupgrade_agent.probe.probe import ProbeResult
 from hotupgrade_agent.server.boot_api import BootApi
@@ -45,8 +44,8 @@ async def boot(container):
 
 async def serve(container):
     sandbox, settings = container.sandbox, _settings(container)
-    if lacks_named_version(container.env | {layout.ENV_STORE: str(settings.store)}):
-        container.end(1, RESTORED)
+    if why := danger_to_data(container.env | {layout.ENV_STORE: str(settings.store)}, is_hook=True):
+        container.end(1, why)
         return
     await sandbox.world.timing.wait(Delay.AGENT_START)
     store = Store(settings.store, settings.store_limit_bytes, settings.app_volumes)

@@ -116,7 +116,7 @@ class Ledger:
         self.container, self._volume = container, self.sandbox.volume_of(container.spec)
         self.listens = self.is_ready = self.hangs = self._is_stopped = False
         self.has_clients, self.listened = lambda: True, lambda: None
-        self._step = float(env.get("STEP_SECONDS", STEP_SECONDS))
+        self.step_seconds = float(env.get("STEP_SECONDS", STEP_SECONDS))
         self._ended, self._timers = ended, []
         self.sandbox.ledgers.append(self)
         self.sandbox.world.version_rules.note_start(self)
@@ -135,7 +135,7 @@ class Ledger:
         elif self.listens:
             self._record("stops")
             self.listens = self.is_ready = False
-            self._after(self._step, self._end, 0)
+            self._after(self.step_seconds, self._end, 0)
 
     def kill(self):
         self._end(137)
@@ -150,9 +150,9 @@ class Ledger:
         self._record("opens")
         fails = flaw is Flaw.BROKEN or (flaw is Flaw.FAILS_ONCE and self._is_first_try())
         if fails or (flaw is Flaw.UNCONFIGURED and f"KEY_{version}" not in self._env):
-            self._after(self._step, self._finish, "fails", 1)
+            self._after(self.step_seconds, self._finish, "fails", 1)
         elif self.migrates:
-            self._after(self._step, self._finish, "migrated", 0)
+            self._after(self.step_seconds, self._finish, "migrated", 0)
         elif flaw is Flaw.HANGS_ONCE and self._is_first_try():
             self.hangs = True
         elif flaw is Defect.LISTENS_LATE:
@@ -165,7 +165,7 @@ class Ledger:
     def _listen(self):
         self.listens, self.hangs = True, False
         if self._flaw is not Defect.UNREADY:
-            self._after(START_SECONDS.get(self._flaw, self._step), self._serve)
+            self._after(START_SECONDS.get(self._flaw, self.step_seconds), self._serve)
         if self._flaw is Defect.CRASHES:
             self._after(CRASH_SECONDS, self._finish, "fails", 1)
         self.listened()

@@ -33,6 +33,8 @@ async def await_post_start(container):
     if hook is None:
         return
     await sandbox.world.timing.wait(Delay.TOOL)
+    if container.env.get(layout.ENV_ROLE) == Role.APP:
+        await sandbox.hook_ends.wait()
     words, marker = hook["exec"]["command"], f"started-{container.spec['name']}"
     if "--ready" not in words or marker not in sandbox.memory:
         sandbox.memory.add(marker)

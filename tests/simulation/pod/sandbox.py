@@ -24,6 +24,8 @@ class Sandbox:
         self.containers, self.ledgers, self.launchers = [], [], dict.fromkeys(Role)
         self.scratch = Volume()
         self.memory = set()  # the names of marker files in the volume of the launcher's socket
+        self.hook_ends = asyncio.Event()  # while it is clear, the app's postStart hook goes on
+        self.hook_ends.set()
         self._make_folders()
 
     def volume_of(self, container):

@@ -8,6 +8,7 @@ from hotupgrade_agent.driver.driver import Driver
 from hotupgrade_agent.driver.pod_upgrade import PodUpgrade
 from hotupgrade_agent.launcher.pair_client import BothLaunchers, UpgradeLauncher
 from hotupgrade_agent.probe.health_checker import HealthChecker
+from hotupgrade_agent.sandbox_guard import must_be_replaced
 from hotupgrade_api import clock
 from hotupgrade_api.agent_messages import HealthDefault, UpgradeCommand
 from hotupgrade_api.clock import unix_seconds as now
@@ -113,8 +114,9 @@ class History:
             return
         if event == "lose sandbox":
             self.pod.lose_sandbox()
-            # A recovery that has begun does not notice this run: see docs/limits.md.
-            if not (self.upgrade.journal and self.upgrade.journal.failure):
+            # A kubelet that ends just then skips boot's hook. Before a recovery, the agent notices.
+            is_refused = must_be_replaced(self.pod.sandbox.store)
+            if not (is_refused and self.upgrade.journal.failure):
                 self.pod.run_init_container()
         elif event != "kill agent":
             self.pod.restart_container()

@@ -6,6 +6,7 @@ everything that another webhook may add is checked both times.
 
 import copy
 from collections.abc import Sequence
+from itertools import takewhile
 
 import msgspec
 
@@ -141,7 +142,7 @@ def inject(pod: Object, injection: Injection) -> Object:
     else:
         own = [*with_image(pod, boot, injection.boot, app, _runner(app, command)), agent]
     others = service_mesh.exclude_ports_of_init(spec.get("initContainers") or [], ports)
-    spec["initContainers"] = _placed(others, own)
+    spec["initContainers"] = _placed({**spec, "initContainers": others}, own)
     if raised := container_resources.pod_resources(
         before, injection.resources, injection.limit_ranges
     ):
@@ -224,7 +225,7 @@ def inject_again(pod: Object, support: TwinSupport = SUPPORTED) -> Object:
     own = [container_resources.with_disk_requested(each) for each in ours]
     rest = {**pod, "spec": _spec_of_others(after)}
     eligibility.check_pod(rest, removal.agent_ports(init))
-    after["spec"]["initContainers"] = _placed(rest["spec"]["initContainers"], own)
+    after["spec"]["initContainers"] = _placed(rest["spec"], own)
     record = record_of(pod)
     app = record.container
     after["spec"]["containers"] = container_resources.with_reserved_memory(after["spec"], app)
@@ -248,7 +249,7 @@ def with_version(pod: Object, config: BootConfig) -> Object:
     runner = _runner(app, app.get("command") or record.command)
     own = with_image(plain, containers.with_boot_config(boot, config), config, app, runner)
     own.append(containers.with_boot_config(agent, config))
-    spec = {**pod["spec"], "initContainers": _placed(_spec_of_others(pod)["initContainers"], own)}
+    spec = {**pod["spec"], "initContainers": _placed(_spec_of_others(pod), own)}
     record = msgspec.structs.replace(record, revision=config.revision)
     return with_record({**pod, "spec": spec}, record, annotations_of(pod))
 
@@ -291,12 +292,17 @@ def _restart_of(pod: Object, container: str, last: Restart) -> int:
     return last.number - bool(is_former)
 
 
-def _placed(init: list[Object], own: list[Object]) -> list[Object]:
+def _placed(spec: Object, own: list[Object]) -> list[Object]:
     """Puts our containers after the native sidecars, because boot may need the mesh's proxy, and
-    after a restore of the volumes. They come before all others."""
+    after a restore of the volumes. They come before all others. Boot as a hook fetches nothing, and
+    comes before any migration, which the agent's sandbox_guard.py may have to prevent."""
+    init: list[Object] = spec["initContainers"]
+    images = {each["image"] for each in spec["containers"] if "image" in each}
+    is_hook = all(each["name"] != layout.BOOT_CONTAINER for each in own)
+    earlier = takewhile(lambda each: not (is_hook and each.get("image") in images), init)
     native = [
         at
-        for at, each in enumerate(init, 1)
+        for at, each in enumerate(earlier, 1)
         if each.get("restartPolicy") == "Always" or each["name"] == RESTORE_HELPER
     ]
     at = max(native, default=0)

@@ -155,7 +155,10 @@ class OrphanCleanup:
             return False
         if status.recovery is not None or (progress is not None and progress.stop_first):
             if change := way_back(twin, status.recovery, clock.now()):
-                self._pods.update(await self._cluster.twins.change_image(pod, change))
+                # A new sandbox would otherwise run the other version's migration.
+                init = [c.name for c in pod.spec.init_containers if c.image == twin.app.image]
+                init = [name for name in init if name in record.init_containers]
+                self._pods.update(await self._cluster.twins.change_image(pod, change, init))
             return status.recovery is not None
         if progress is not None and progress.awaits is Role.APP:
             if change := return_change(twin, progress, clock.now()):

@@ -183,6 +183,7 @@ def _without_agent(pod: Pod, writes: _Writes) -> PodObservation:
         crash_looping=record.container in pod.crashing,
         start_problem=pod.start_problem(record.container),
         injection_problem=pod.injection_problem,
+        awaits_replacement=pod.awaits_replacement,
         lacks_image=record.container in pod.without_image,
         probe_note=record.health,
         liveness_note=record.liveness,

@@ -97,6 +97,7 @@ class PodObservation(msgspec.Struct, frozen=True):
     crash_looping: bool = False  # CrashLoopBackOff of the app
     start_problem: str = ""  # why the app's container or an init container does not run
     injection_problem: str = ""  # why its agent or its launcher cannot start
+    awaits_replacement: bool = False  # it has lost its sandbox before a migration
     lacks_image: bool = False  # its node cannot pull the app's first image again
     terminating: bool = False
     node_is_lost: bool = False  # Kubernetes has noticed it. The agent is not asked then

@@ -82,6 +82,16 @@ def replacements(
 ) -> list[ReplacePods]:
     """Chooses the failed pods to delete. With `goes_back`, new pods get the good version. With
     `rolls`, this plan ends the hold."""
+    pods = {pod.name: pod for pod in _failed_pods(wanted, memory, now, goes_back, rolls)}
+    # These never start again, so no strategy keeps them. A rollout replaces other workloads' pods.
+    if wanted.seen.workload.hold.record and (wanted.delivery.rules.is_ordered or not rolls):
+        pods |= {pod.name: pod for pod in wanted.pods if pod.awaits_replacement and pod.is_live}
+    return [ReplacePods(tuple(pods.values()))] if pods else []
+
+
+def _failed_pods(
+    wanted: Wanted, memory: Memory, now: datetime, goes_back: bool, rolls: bool
+) -> list[AssessedPod]:
     hold = wanted.seen.workload.hold
     is_stale = rolls and hold.state is HoldState.STALE  # the webhook has missed the next image
     if wanted.delivery.may_overlap or not ((hold.record or is_stale) and may_roll(wanted.spec)):
@@ -100,12 +110,10 @@ def replacements(
             if p.is_down or p.is_stopping_first or started.includes(p.name) or p.name in restored
         )
         pods = [p for p in touched if wanted.delivery.rules.is_ordered and not _is_fresh(wanted, p)]
-        pods = safe_to_delete(pods, wanted.pods, wanted.delivery.rules.replicas, now)
-    elif goes_back:
-        pods = [pod for pod in pods if _keeps_failing(wanted, pod) and _may_be_deleted(wanted, pod)]
-    else:
-        pods = [pod for pod in pods if _needs_fresh_pod(wanted, memory, pod)]
-    return [ReplacePods(tuple(pods))] if pods else []
+        return safe_to_delete(pods, wanted.pods, wanted.delivery.rules.replicas, now)
+    if goes_back:
+        return [pod for pod in pods if _keeps_failing(wanted, pod) and _may_be_deleted(wanted, pod)]
+    return [pod for pod in pods if _needs_fresh_pod(wanted, memory, pod)]
 
 
 def may_be_down(pod: PodObservation, started: StartedVersion, upgraded_at: str) -> bool:
@@ -199,14 +207,17 @@ def _needs_fresh_pod(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
     if wanted.images.awaits_command or not _can_replace(wanted, memory, pod):
         return False
     # A ReplicaSet starts the successor at once, so no process may be about to open the data.
-    may_run = _app_launcher_responds(pod) or _awaits_restart_by_image(pod)
+    may_run = _app_may_run(pod) or _awaits_restart_by_image(pod)
     if pod.keeps_crashing and not (wanted.spec.workload_ref.kind == "Deployment" and may_run):
         return True
     return _keeps_failing(wanted, pod) and _may_be_deleted(wanted, pod)
 
 
-def _app_launcher_responds(pod: AssessedPod) -> bool:
-    """Returns whether the app's container runs. The kubelet reports its start late."""
+def _app_may_run(pod: AssessedPod) -> bool:
+    """The kubelet reports a container's start only after its postStart hook. So only the agent can
+    tell that it does not run, and a silent agent tells nothing."""
+    if pod.injected and pod.started and pod.agent is None:
+        return True
     launchers = pod.agent.launchers if pod.agent else None
     return launchers.app is not None if launchers else pod.responds
 

@@ -1,6 +1,7 @@
 """`hotupgrade-agent boot`: what a new pod runs, and what a kubelet is told where it cannot."""
 
 import asyncio
+import fcntl
 import hashlib
 import os
 import subprocess
@@ -19,8 +20,10 @@ from hotupgrade_api import pod_layout as layout
 from hotupgrade_api.artifact import Artifact, HttpSource, OciSource, SecretRef, Source
 from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.image_copy import IMAGES, LIMIT, copy_name
+from hotupgrade_api.init_run import RESULTS, container_name
 from hotupgrade_api.launcher_status import Base
 from hotupgrade_api.spec import OnFetchFailure
+from hotupgrade_api.stop_first import GAP_FILE, Gap
 from hotupgrade_api.store_records import LAUNCHER, RevisionRecord
 from tests.functional.agent.agent_process import Pod, revision
 from tests.functional.agent.artifact_server import Artifacts
@@ -131,6 +134,21 @@ def test_hook_installs_no_launcher_in_a_restored_pod_that_lacks_its_version(tmp_
     booting.env[layout.ENV_RUNNING_VERSION] = msgspec.json.encode(config("http://a/v2")).decode()
     assert (booting.run(), (booting.store / LAUNCHER).exists()) == (1, False)
     (booting.store / "journal.json").write_text("{}")  # it has got that version hot
+    assert booting.run() == 0
+
+
+@pytest.mark.parametrize("is_hook", [True, False])
+def test_new_sandbox_does_not_boot_before_a_migration(is_hook: bool, tmp_path: Path) -> None:
+    booting = as_hook(tmp_path) if is_hook else Booting(tmp_path, BootConfig())
+    assert booting.run() == 0
+    gap, copy = booting.store / GAP_FILE, booting.store / RESULTS / container_name("u", "migrate")
+    gap.write_bytes(msgspec.json.encode(Gap(guards_data=True)))
+    copy.parent.mkdir()
+    with copy.open("wb") as waiting:  # only the agent's container has restarted
+        fcntl.flock(waiting, fcntl.LOCK_EX)
+        assert booting.run() == 0
+    assert (booting.run(), booting.told.read_text()) == (1, layout.LOST_SANDBOX)
+    gap.write_bytes(msgspec.json.encode(Gap()))  # the migration has begun
     assert booting.run() == 0
 
 

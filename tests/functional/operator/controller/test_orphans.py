@@ -15,7 +15,7 @@ from hotupgrade_api.launcher_status import ProcessGeneration, ProcessState
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource import ANNOTATION_INJECTED, LABEL_HELD
 from hotupgrade_api.stop_first import Permit, StartedVersion, StopProgress
-from hotupgrade_api.twin import ANNOTATION_CHANGES, ANNOTATION_TWIN, Role
+from hotupgrade_api.twin import ANNOTATION_APP, ANNOTATION_CHANGES, ANNOTATION_TWIN, Role
 from hotupgrade_demo.api_server import ApiServer, failure
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.clients.agents.client import AgentUnreachable
@@ -282,3 +282,30 @@ async def test_hold_ends_although_a_policy_refuses_to_mark_the_pods(may_roll, ca
         template = server.get("statefulsets", "app", "web")["spec"]["template"]
         assert bool(template["metadata"].get("annotations")) == may_roll
         assert ("cannot roll StatefulSet app/web" in caplog.text) != may_roll
+
+
+async def test_migration_goes_back_to_the_previous_image_together_with_the_app() -> None:
+    recovery = Progress(id="r", revision="image", state=PodState.STARTING, awaits=Role.APP)
+    waits = msgspec.structs.replace(says(PodState.FAILED), recovery=recovery)
+    notes = {
+        ANNOTATION_INJECTED: '{"container":"web","twin":"web-twin","initContainers":{"migrate":0}}',
+        ANNOTATION_APP: f'{{"revision":"{NEW}","upgrade":"i"}}',
+        ANNOTATION_CHANGES: '{"lastImage":"web:1@sha256:1","lastRevision":"image"}',
+    }
+    init = [{"name": name, "image": "web:2"} for name in ("migrate", "other")]
+    body = {
+        "metadata": {"name": "web", "labels": LABELS, "annotations": notes},
+        "spec": {
+            "initContainers": [{"name": "hotupgrade-agent"}, *init],
+            "containers": [{"name": "web", "image": "web:2"}, {"name": "web-twin"}],
+        },
+        "status": {"podIP": "10.0.0.1", "phase": "Running"},
+    }
+    async with embedded_api() as (server, api):
+        await server.put(kind_of("pods"), "app", body)
+        async with watched_pods(api) as pods:
+            cleanup = OrphanCleanup(Cluster(api), Agents({"10.0.0.1:9440": waits}), pods)
+            assert await cleanup.clean_up("app", "web") is True
+        spec = server.get("pods", "app", "web")["spec"]
+    images = [each["image"] for each in (spec["containers"][0], *spec["initContainers"][1:])]
+    assert images == ["web:1@sha256:1", "web:1@sha256:1", "web:2"]

@@ -21,8 +21,14 @@ from hotupgrade_api.handoff import (
 )
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_operator.admission.injection.eligibility import NotInjected
-from hotupgrade_operator.admission.injection.inject import inject, not_injected, pod_patch
+from hotupgrade_operator.admission.injection.inject import (
+    inject,
+    inject_again,
+    not_injected,
+    pod_patch,
+)
 from tests.worlds.admitted_pods import RUN, by_name, pod, record, what
+from tests.worlds.followed_image import FOLLOWS
 
 
 def test_command_is_prefixed_and_arguments_stay() -> None:
@@ -163,6 +169,20 @@ def test_boot_comes_after_a_native_istio_proxy() -> None:
     ]
     names = [c["name"] for c in inject(before, what())["spec"]["initContainers"]]
     assert names == ["istio-proxy", layout.BOOT_CONTAINER, layout.AGENT_CONTAINER, "migrate"]
+
+
+def test_boot_as_a_hook_comes_before_a_migration_that_precedes_a_sidecar() -> None:
+    """Only then can it keep a new sandbox from running that migration."""
+    before = pod()
+    before["spec"]["initContainers"] = [
+        {"name": "istio-proxy", "restartPolicy": "Always"},
+        {"name": "migrate", "image": before["spec"]["containers"][0]["image"]},
+        {"name": "logs", "restartPolicy": "Always"},
+    ]
+    once = inject(before, what(artifact=FOLLOWS))
+    for injected in (once, inject_again(once)):
+        names = [c["name"] for c in injected["spec"]["initContainers"]]
+        assert names == ["istio-proxy", layout.AGENT_CONTAINER, "migrate", "logs"]
 
 
 def test_input_is_not_changed_and_the_patch_names_what_did() -> None:
