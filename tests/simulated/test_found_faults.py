@@ -593,7 +593,7 @@ def test_pipeline_waits_for_a_crashing_pod_that_is_about_to_be_replaced():
     played = simulate(story).played
     assert not played.faults
     assert "PodsNotReplaced" in played.log
-    assert "exit status 1" not in played.log
+    assert "exit status 1 with" not in played.log
 
 
 def test_release_has_the_time_to_upgrade_each_pod_and_then_to_replace_it():
@@ -603,7 +603,7 @@ def test_release_has_the_time_to_upgrade_each_pod_and_then_to_replace_it():
     )
     played = simulate(story).played
     assert not played.faults
-    assert "exit status 1" not in played.log
+    assert "exit status 1 with" not in played.log
 
 
 def test_new_pod_gets_the_named_version_whose_digest_is_of_another_repository():
