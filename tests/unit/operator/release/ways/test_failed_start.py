@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.handoff import GoBack
 from hotupgrade_api.pod_state import PodState
-from hotupgrade_api.resource_status import DeliveryStatus
+from hotupgrade_api.stop_first import StartedVersion
 from hotupgrade_api.strategy import Strategy, StrategyType
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.objects.records.revision_labels import REVISION_HASH
@@ -235,7 +235,7 @@ def test_start_that_never_ends_fails_at_the_progress_deadline():
 def test_version_that_an_older_operator_has_started_is_stored():
     w = failing(1)
     w.stored_for.clear()
-    w.write(replace(w.seen.status, delivery=DeliveryStatus()))
+    w.change_hold(started=StartedVersion())  # up to format 5, only the status has it
     w.reconcile()
     assert w.stored_for == {"web-1"}
 
