@@ -108,9 +108,21 @@ class CrashesBehindSlowHook(OnePod):
         self._until("the release ends", lambda: conditions(self.site).get("Ready"), HOOK_SECONDS)
 
 
+class DeletesBehindSlowHook(CrashesBehindSlowHook):
+    def during_hook(self):
+        self.site.evict(self.pod["metadata"]["name"])
+
+
 def test_operator_deletes_no_pod_whose_app_may_run_behind_a_silent_agent():
     story = Story.parse("Deployment 1 database Image: good")
     played = simulate(story, player_class=CrashesBehindSlowHook).played
     assert set(played.faults) <= {Rule.KEEPS_PODS}
     assert "so that its workload replaces it" not in played.log
+    assert [each.version for each in played.answers] == [2]
+
+
+def test_successor_waits_for_as_long_as_a_deleted_pod_runs():
+    story = Story.parse("Deployment 1 database Image: good")
+    played = simulate(story, player_class=DeletesBehindSlowHook).played
+    assert set(played.faults) == {Rule.KEEPS_PODS}  # the story does not name the deletion
     assert [each.version for each in played.answers] == [2]

@@ -9,7 +9,6 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from hotupgrade_api import clock
 from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.handoff import Overlap
 from hotupgrade_api.resource_status import HotUpgradeStatus
@@ -23,7 +22,7 @@ from hotupgrade_operator.admission.injection.boot_config import (
     unknown_to_status,
 )
 from hotupgrade_operator.admission.injection.inputs import NO_RESTART, Injection
-from hotupgrade_operator.admission.predecessor import ending_pod
+from hotupgrade_operator.admission.predecessor import is_awaited, why_not_yet
 from hotupgrade_operator.clients.api.call import ApiError, api_call
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.features.analysis.validation import analysis_problem
@@ -100,17 +99,17 @@ class InjectionReader:
             not_member=adopted is not None and not eligibility.is_member(pod, ref, adopted),
             stop_first=not planned.may_overlap,
             has_peers=planned.has_peers,
-            predecessor=ending if planned.rules.recreates else "",
+            predecessor=ending if planned.rules.recreates and not planned.may_overlap else "",
         )
 
     async def _ending_pod(
         self, key: ObjectKey, spec: HotUpgradeSpec, status: HotUpgradeStatus
     ) -> str:
-        """Looks only while a version that may have changed the data is not stable."""
-        if spec.workload_ref.kind != "Deployment" or not status.started.revision:
+        """Returns why a pod that stops first must wait for it."""
+        if spec.workload_ref.kind != "Deployment" or not is_awaited(Memory.of(status)):
             return ""
         pods = await self._read(("pods", *key), partial(self._cluster.list_pods, key, ExistingPod))
-        return ending_pod(pods or (), clock.now())
+        return why_not_yet(pods)
 
     async def _owners(
         self, namespace: str, spec: HotUpgradeSpec, status: HotUpgradeStatus, pod: dict[str, Any]

@@ -1,32 +1,40 @@
 """Decides whether a Deployment's new pod must wait until the pod before it has ended.
 
 With Recreate, a rolling update waits for that, but a ReplicaSet does not if the operator deletes a
-failed pod. The kubelet finishes a container's start even after the pod's deletion. So the failed
-version could open the data once more, beside its successor.
+failed pod. The kubelet finishes a container's start and its postStart hook even after the pod's
+deletion. So the failed version could have the data open beside its successor, for any time. As in
+that rolling update, only the kubelet or a forced deletion ends the wait.
 """
 
 from collections.abc import Iterable
-from datetime import datetime
 
 from hotupgrade_operator.admission.holds.recreated_workload import ExistingPod
-from hotupgrade_operator.objects.kube.timestamps import seconds_since
+from hotupgrade_operator.release.model.memory import Memory
 
-# Both count from the end of the grace period. The kubelet begins to stop a container only after its
-# postStart hook, which may wait for the app. A pod that stays even longer has a lost node.
-LATE_SECONDS = 120.0
-FINALIZER_SECONDS = 10.0  # a finalizer keeps a pod whose containers have ended
+UNKNOWN = "cannot list the pods, and one that is deleted may still write the data"
 
 
 class PredecessorEnds(Exception):
     """The new pod is denied, and its ReplicaSet tries again. The message says why."""
 
 
-def ending_pod(pods: Iterable[ExistingPod], now: datetime) -> str:
-    """Names a pod of a ReplicaSet whose containers may still run although it is deleted."""
+def is_awaited(memory: Memory) -> bool:
+    """Between releases, a successor starts at once, as without hotupgrade."""
+    return bool(memory.started.revision) or memory.has_open_release
+
+
+def why_not_yet(pods: Iterable[ExistingPod] | None) -> str:
+    """Returns an empty text if no deleted pod of a ReplicaSet may still run. `pods` is None if
+    they cannot be listed."""
+    if pods is None:
+        return UNKNOWN
     for meta in (pod.metadata for pod in pods):
         is_replica = any(each.kind == "ReplicaSet" for each in meta.owner_references)
-        end_of_grace = meta.deletion_timestamp
-        longest = FINALIZER_SECONDS if meta.finalizers else LATE_SECONDS
-        if is_replica and end_of_grace and seconds_since(end_of_grace, now) < longest:
-            return meta.name
+        # When all containers have ended, the kubelet deletes the pod again, without a grace period.
+        # A finalizer may keep it after that.
+        if is_replica and meta.deletion_timestamp and meta.deletion_grace_period_seconds != 0:
+            return (
+                f"pod {meta.name} may still write the data (if its node is switched off, delete it "
+                "with --force)"
+            )
     return ""

@@ -162,7 +162,7 @@ class Webhook:
                 return inject.inject(pod, replace(injection, suspended="")), ""
             without_spec, not_member = not injection.uid, injection.not_member
             if injection.predecessor and pod["metadata"].get("ownerReferences") and not not_member:
-                raise PredecessorEnds(f"pod {injection.predecessor} may still write the data")
+                raise PredecessorEnds(injection.predecessor)
             is_restored = is_whole and bool(record_of(saved).container)
             if without_spec and is_restored and inject.fits(saved, injection.limit_ranges):
                 saved = restored_pod.trusting(saved, self._ca_bundle)

@@ -36,7 +36,7 @@ class _Metadata(LabelledMetadata, frozen=True):
     owner_references: tuple[Owner, ...] = ()
     creation_timestamp: str | None = None
     deletion_timestamp: str | None = None
-    finalizers: tuple[str, ...] = ()
+    deletion_grace_period_seconds: int | None = None
 
 
 class ExistingPod(ObjectName, frozen=True):

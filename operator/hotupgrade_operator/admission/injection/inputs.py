@@ -39,7 +39,7 @@ class Injection:
     images: ImageView = NO_IMAGES
     stop_first: bool = False  # the workload allows no second process
     has_peers: bool = False  # other pods can serve while this one stops first
-    predecessor: str = ""  # the pod that must end before this one is created
+    predecessor: str = ""  # why another pod must end before this one is created
     suspended: str = ""  # why the pod would be refused, or could not start
     identity_sign: str = ""  # of the status
     whole_images: bool = True  # the chart's images.whole

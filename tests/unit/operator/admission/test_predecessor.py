@@ -1,27 +1,46 @@
-from datetime import UTC, datetime
-
 import msgspec
 import pytest
 
+from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_api.stop_first import StartedVersion
+from hotupgrade_api.upgrade_record import Result, UpgradeRecord
 from hotupgrade_operator.admission.holds.recreated_workload import ExistingPod
-from hotupgrade_operator.admission.predecessor import ending_pod
+from hotupgrade_operator.admission.predecessor import is_awaited, why_not_yet
+from hotupgrade_operator.release.model.memory import Memory
 
-NOW = datetime(2026, 1, 1, 0, 1, tzinfo=UTC)
+LONG_AGO = "2020-01-01T00:00:00Z"
 
 
 @pytest.mark.parametrize(
-    ("kind", "end_of_grace", "finalizers", "is_awaited"),
+    ("kind", "deleted", "grace_seconds", "waits"),
     [
-        ("ReplicaSet", "2026-01-01T00:01:30Z", [], True),
-        ("ReplicaSet", "2026-01-01T00:00:00Z", [], True),
-        ("ReplicaSet", "2025-12-31T23:58:00Z", [], False),
-        ("ReplicaSet", "2026-01-01T00:00:55Z", ["example.com/keep"], True),
-        ("ReplicaSet", "2026-01-01T00:00:00Z", ["example.com/keep"], False),
-        ("ReplicaSet", "", [], False),
-        ("Job", "2026-01-01T00:01:30Z", [], False),
+        ("ReplicaSet", LONG_AGO, 30, True),
+        ("ReplicaSet", LONG_AGO, None, True),
+        ("ReplicaSet", LONG_AGO, 0, False),
+        ("ReplicaSet", None, None, False),
+        ("Job", LONG_AGO, 30, False),
     ],
 )
-def test_a_deleted_replica_is_awaited_while_it_may_run(kind, end_of_grace, finalizers, is_awaited):
-    meta = {"name": "a", "deletionTimestamp": end_of_grace, "ownerReferences": [{"kind": kind}]}
-    pod = msgspec.convert({"metadata": {**meta, "finalizers": finalizers}}, ExistingPod)
-    assert ending_pod([pod], NOW) == "a" * is_awaited
+def test_deleted_replica_is_awaited_until_its_kubelet_reports_its_end(
+    kind, deleted, grace_seconds, waits
+):
+    meta = {"name": "a", "ownerReferences": [{"kind": kind}], "finalizers": ["example.com/keep"]}
+    meta |= {"deletionTimestamp": deleted, "deletionGracePeriodSeconds": grace_seconds}
+    why = why_not_yet([msgspec.convert({"metadata": meta}, ExistingPod)])
+    assert why.startswith("pod a may still write the data") if waits else not why
+
+
+def test_new_pod_waits_if_the_others_are_unknown():
+    assert why_not_yet(None).startswith("cannot list the pods")
+
+
+@pytest.mark.parametrize(
+    ("status", "waits"),
+    [
+        (HotUpgradeStatus(started=StartedVersion(revision="v2")), True),
+        (HotUpgradeStatus(upgrades=[UpgradeRecord(number=1)]), True),  # as after an undo
+        (HotUpgradeStatus(upgrades=[UpgradeRecord(number=1, result=Result.STABLE.value)]), False),
+    ],
+)
+def test_new_pod_waits_only_during_a_release(status, waits):
+    assert is_awaited(Memory.of(status)) is waits
