@@ -3,6 +3,7 @@
 import dataclasses
 
 import pytest
+from msgspec import convert
 from msgspec.structs import replace
 
 from hotupgrade_api.agent_messages import BootWait, FailureReason, FetchFailure
@@ -13,7 +14,7 @@ from hotupgrade_api.artifact import (
     SecretRef,
     Source,
 )
-from hotupgrade_api.network_policy import EgressRule, NetworkPolicy
+from hotupgrade_api.network_policy import NetworkPolicy
 from hotupgrade_api.revision import revision_of
 from hotupgrade_api.sources import source_id
 from hotupgrade_operator.features.network_policies import own_policies
@@ -153,7 +154,8 @@ def test_failed_check_is_repeated_in_another_pod_and_stays_reported_meanwhile() 
 
 
 def test_check_gets_the_network_rules_of_the_spec_that_waits_for_it() -> None:
-    found, rules = released(), NetworkPolicy(egress=[EgressRule(cidr="10.1.2.0/24")])
+    found, rule = released(), {"cidr": "10.1.2.0/24", "ports": [{"port": 80}]}
+    rules = convert({"mode": "Manage", "egress": [rule]}, NetworkPolicy)
     found.apply(spec(MOVED, network_policy=rules))
     plan = found.reconcile()
     assert own_policies.rules_in_force(found.planned) == rules
