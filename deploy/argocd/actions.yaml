@@ -16,7 +16,8 @@ data:
       for _, metric in ipairs(status.analysis or {}) do
         metric_waits = metric_waits or metric.phase == "Inconclusive" or metric.phase == "Error"
       end
-      local waits = has_steps or metric_waits or (status.windowStartedAt or "") ~= ""
+      local is_timed = (status.windowStartedAt or "") ~= "" or (status.waitEndsAt or "") ~= ""
+      local waits = has_steps or metric_waits or is_timed
       local is_paused = status.paused == true
 
       return {

@@ -38,7 +38,10 @@ data:
     if has_wave and not is("Stalled") and (is("Paused") or step_waits) then
       return {status = "Healthy", message = message}
     end
-    if is("Ready") or (missing_objects[ready.reason] and (status.pods or 0) == 0) then
+    -- Without waves, nothing comes later, and a named version that no pod runs is not healthy.
+    local is_named = spec.artifact ~= nil and (oci == nil or (oci.ref or "") ~= "")
+    local may_come = has_wave or not is_named or ready.reason == "ScaledToZero"
+    if is("Ready") or (may_come and missing_objects[ready.reason] and (status.pods or 0) == 0) then
       return {status = "Healthy", message = message}
     end
     if is("Stalled") then

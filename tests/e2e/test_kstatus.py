@@ -1,6 +1,7 @@
 """`kubectl wait` and `helm --wait` return when the upgrade has finished or failed."""
 
 import json
+import shlex
 import subprocess
 from pathlib import Path
 
@@ -14,6 +15,7 @@ from tests.e2e.manifests import GO, Options, giving_up_soon
 from tests.e2e.namespace import Namespace
 from tests.e2e.steps import PAUSE, until_step, weight
 from tests.e2e.workload import Workload, response
+from tests.functional.launcher_process import ROOT
 
 
 def wait_for(namespace: Namespace, condition: str, timeout: str = TIMEOUT) -> str:
@@ -25,14 +27,25 @@ def answers(workload: Workload) -> list[str]:
     return [response(pod) for pod in workload.pods()]
 
 
-def test_kubectl_wait_returns_when_every_pod_serves_the_spec_that_was_just_applied(
+def commands_of_the_manual() -> list[list[str]]:
+    page = (ROOT / "docs/artifacts.md").read_text()
+    return [shlex.split(line)[2:] for line in page.splitlines() if "$ kubectl wait" in line]
+
+
+def test_commands_of_the_manual_end_with_the_outcome_of_the_spec_that_was_just_applied(
     namespace: Namespace, artifacts: Artifacts
 ) -> None:
     workload = Workload(namespace, "web", GO)
-    for version in ("v2", "v4"):  # Ready is already true, but for the previous spec
+    wait, judge = commands_of_the_manual()
+    for version in ("v2", "v4"):  # both conditions are already true, but for the previous spec
         namespace.apply(workload.hot_upgrade(artifacts.spec(version, version)))
-        wait_for(namespace, "Ready")
+        assert f"2 of 2 pods run {version}" in namespace.kubectl(*wait)
+        namespace.kubectl(*judge)
         assert answers(workload) == [version, version]
+    namespace.apply(giving_up_soon(workload.hot_upgrade(artifacts.spec("down", "v3"))))
+    assert "is 'DOWN', expected 'UP'" in namespace.kubectl(*wait)
+    with pytest.raises(AssertionError, match="not met"):
+        namespace.kubectl(*judge)
 
 
 @pytest.mark.long

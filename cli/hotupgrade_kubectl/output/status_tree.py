@@ -219,6 +219,7 @@ def _notable(hot_upgrade: HotUpgrade) -> list[Condition]:
         replace(c, message="") if c.type != "Ready" and c.message == of_ready else c
         for c in conditions
         if c.type == "Ready" or c.status != ("False" if c.type in GOOD_IF_FALSE else "True")
+        if c.type != ConditionType.FINISHED  # it only repeats Ready and Stalled
     ]
 
 

@@ -17,7 +17,7 @@ from hotupgrade_operator.features.autoscalers.holding import with_held_autoscale
 from hotupgrade_operator.features.plan import Views, make_plan
 from hotupgrade_operator.objects.kube.resource import ObjectKey
 from hotupgrade_operator.release.model.agent_activity import is_idle
-from hotupgrade_operator.release.model.condition import ConditionType, Reason
+from hotupgrade_operator.release.model.condition import MISSING, ConditionType
 from hotupgrade_operator.release.model.features import NetworkCondition
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
 from hotupgrade_operator.release.model.resolution import Invalid
@@ -35,7 +35,6 @@ POLL_SECONDS = 10.0  # between two looks at the agents, if one of them is not id
 FULL_SECONDS = 300.0
 FULL_SECONDS_EACH = 1.0  # for each HotUpgrade, if there are more
 BLOCKED_SECONDS = 60.0  # if somebody has to create or change the workload or a route first
-MISSING = (Reason.WORKLOAD_NOT_FOUND, Reason.ROUTE_NOT_FOUND)
 
 
 @dataclass(frozen=True)

@@ -4,7 +4,7 @@ from datetime import datetime
 
 import msgspec
 
-from hotupgrade_api.request import Request
+from hotupgrade_api.request import Request, Verb
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.objects.kube.resource import ObjectKey
@@ -36,6 +36,9 @@ def why_refused(  # noqa: PLR0913
     now: datetime,
 ) -> str:
     """Empty if the operator would carry it out. invalid: why it has refused the spec, if it has."""
+    if request.verb is Verb.PROMOTE and not status.window_started_at:
+        # The operator sees in the pods that their agents time a window. The status has its end.
+        status = msgspec.structs.replace(status, window_started_at=status.wait_ends_at)
     artifact = revisions.wanted_artifact(spec.artifact, status)
     resolved = msgspec.structs.replace(spec, artifact=artifact)
     seen = Observation(*key, "", generation, resolved, status, request=str(request))

@@ -91,6 +91,27 @@ def test_what_comes_in_a_later_wave_is_not_waited_for(workload: Workload) -> Non
     assert of(w)[0] == "Healthy"
 
 
+@pytest.mark.parametrize(
+    ("workload", "result"),
+    [
+        (Workload(found=False), "Degraded"),
+        (Workload(replicas=2), "Progressing"),
+        (Workload(replicas=0), "Healthy"),
+    ],
+)
+def test_named_version_without_pods_is_healthy_only_if_they_may_come_in_a_later_wave(
+    workload: Workload, result: str
+) -> None:
+    w = world(GOOD, pods=0)
+    w.seen = replace(w.seen, workload=workload)
+    w.settle()
+    metadata = {"generation": w.seen.generation}
+    whole = {"metadata": metadata, "spec": msgspec.to_builtins(w.seen.spec), "status": w.stored}
+    assert health(whole)[0] == result
+    wave = {"annotations": {"argocd.argoproj.io/sync-wave": "-1"}}
+    assert health({**whole, "metadata": metadata | wave})[0] == "Healthy"
+
+
 @pytest.mark.parametrize(("replicas", "reason"), [(3, "NoPods"), (0, "ScaledToZero")])
 @pytest.mark.parametrize("command", [(), ("server",), ("/app/server",)], ids=str)
 def test_image_is_checked_by_the_pods_of_a_later_wave(

@@ -28,7 +28,11 @@ QUARTER = "Upgrading to 2, which gets 25 % of new connections, and"
     [
         ("untouched", "All 4 pods run 1, for 5 s now.", "Restart"),
         ("unseen", "Waiting for the operator to see the current spec.", ""),
-        ("upgrading", "55 s more for the end of the rollback window of this wave.", "Pause,Abort"),
+        (
+            "upgrading",
+            "55 s more for the end of the rollback window of this wave.",
+            "Promote,Pause,Abort",
+        ),
         (
             "waiting",
             f"{QUARTER} has waited 5 s for you to promote it.",

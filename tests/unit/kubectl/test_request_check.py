@@ -32,6 +32,7 @@ ONLY_IMAGE = stable(
         (Verb.PROMOTE, UNDER_WAY),
         (Verb.PROMOTE, PAUSED),
         (Verb.PROMOTE, IN_WINDOW),
+        (Verb.PROMOTE, hot_upgrade({"waitEndsAt": "2026-01-01T12:00:59Z"})),
         (Verb.PROMOTE_FULL, UNDER_WAY),
         (Verb.PAUSE, UNDER_WAY),
         (Verb.RESUME, PAUSED),
@@ -52,6 +53,7 @@ def test_makes_sense(verb: Verb, state: HotUpgrade) -> None:
     [
         (Verb.PROMOTE, stable(), "no upgrade is under way"),
         (Verb.PROMOTE, rejected(), "no upgrade is under way"),
+        (Verb.PROMOTE, hot_upgrade(), "not every pod serves it yet"),
         (Verb.PROMOTE_FULL, stable(), "no upgrade is under way"),
         (Verb.PAUSE, stable(), "no upgrade is under way"),
         (Verb.PAUSE, PAUSED, "already paused"),

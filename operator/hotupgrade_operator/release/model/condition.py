@@ -8,6 +8,7 @@ class ConditionType(StrEnum):
     READY = "Ready"
     RECONCILING = "Reconciling"
     STALLED = "Stalled"
+    FINISHED = "Finished"
     HALTED = "Halted"
     PROGRESSING = "Progressing"
     PAUSED = "Paused"
@@ -126,6 +127,9 @@ class PreflightCheck(StrEnum):
     ROLLOUT = "Rollout"
     NODES = "Nodes"
 
+
+# Somebody has to create or change the workload or a route first.
+MISSING = (Reason.WORKLOAD_NOT_FOUND, Reason.ROUTE_NOT_FOUND)
 
 # If one of these checks blocks, the upgrade waits. For the others, pods are replaced.
 WAITED_FOR = (PreflightCheck.STORE_ROOM, PreflightCheck.NETWORK_POLICIES, PreflightCheck.ROUTES)

@@ -20,7 +20,7 @@ from hotupgrade_operator.release.rollout import pod_counts, surge, users, waves
 from hotupgrade_operator.release.rollout.resizes import start_with_room
 from hotupgrade_operator.release.rollout.start_upgrade import may_start
 from hotupgrade_operator.release.rollout.step_share import StepShare, current_share, wave_size
-from hotupgrade_operator.release.rollout.steps import window_is_over
+from hotupgrade_operator.release.rollout.steps import in_own_window, window_is_over
 from hotupgrade_operator.release.ways import stop_first
 
 BUSY = (Standing.RUNNING, Standing.OTHER)
@@ -46,6 +46,8 @@ def upgrade(
         pod for pod, standing in standings if standing is Standing.RUNNING and holds_process(pod)
     ]
     wave = dark if promotes else waves.next_flips(wanted, memory, standings, dark, now)
+    if memory.window_started_at == EPOCH:
+        wave = [*wave, *in_own_window(wanted, target)]
     flips = {pod.name for pod in wave}
     may_overlap = wanted.delivery.may_overlap
     proven = users.proven_ports(target, standings) if promotes else ()

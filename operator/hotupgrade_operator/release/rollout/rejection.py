@@ -14,6 +14,7 @@ from hotupgrade_operator.release.delivery.table import may_roll
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.metric_results import result_of_upgrade
+from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.stability import none_is_ready, turned_unready
 from hotupgrade_operator.release.model.standing import (
     Standing,
@@ -63,6 +64,7 @@ def find_rejection(
     stuck = _ends_at_deadline(wanted, memory, standings)
     if stuck and is_overdue(wanted, memory, standings, now):
         message = f"the {stuck} made no progress for {wanted.spec.progress_deadline_seconds} s"
+        message += crash_of(wanted, wanted.target)
         return Rejection(revision, "", Reason.PROGRESS_DEADLINE_EXCEEDED, message)
     return None
 
@@ -86,7 +88,19 @@ def _failure_in_pod(
         new_pod_helps = failed_hand_over(pod) is not None and not found_other_libraries(pod)
     if (new_pod_helps and may_roll(wanted.spec)) or failed_start.is_undecided(wanted, memory, pod):
         return None
-    return last.reason.value if last.reason else Reason.FAILED, last.message
+    message, since = last.message, last.weighted_at or last.flipped_at
+    if last.reason is FailureReason.PROCESS_EXITED and 0 < since <= last.finished_at:
+        message += f", after it had served for {last.finished_at - since:.0f} s"
+    return last.reason.value if last.reason else Reason.FAILED, message
+
+
+def crash_of(wanted: Wanted, target: Target) -> str:
+    """Returns the end of a message: how a pod that was created with the target crashes, or ""."""
+    for pod in wanted.pods:
+        has_it = pod.boot_revision == target.revision or pod.origin == target.image != ""
+        if has_it and pod.start_problem and pod.keeps_crashing and not pod.terminating:
+            return f"; {pod.name}: {pod.start_problem}"
+    return ""
 
 
 def is_overdue(

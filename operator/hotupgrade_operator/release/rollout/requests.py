@@ -81,7 +81,7 @@ def _promote(wanted: Wanted, memory: Memory, full: bool, now: datetime) -> Memor
     memory = replace(memory, analysis=metric_results.waived(memory.analysis))
     index, count = memory.current_step_index, len(spec.strategy.steps)
     if index >= count:
-        if memory.window_started_at:
+        if memory.window_started_at or steps.in_own_window(wanted, wanted.target):
             return replace(memory, window_started_at=EPOCH)  # so it has ended
         if waves.first_wave_left(wanted, memory, now):
             return replace(memory, first_wave_at=EPOCH)

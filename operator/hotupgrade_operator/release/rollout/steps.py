@@ -13,6 +13,7 @@ import msgspec
 from msgspec.structs import replace
 
 from hotupgrade_api.analysis_status import MetricPhase
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.strategy import Step
 from hotupgrade_operator.objects.kube.timestamps import EPOCH, format_time, seconds_since
 from hotupgrade_operator.release.model import metric_results, route_state
@@ -26,7 +27,7 @@ from hotupgrade_operator.release.model.standing import (
     Standings,
     lacked_resources,
 )
-from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.rollout import users, waves
 from hotupgrade_operator.release.rollout.pod_counts import has_weight, upgradable
 from hotupgrade_operator.release.rollout.stable_versions import was_stable
@@ -73,7 +74,9 @@ def advance(
 ) -> Memory:
     """Goes past every step that is done. After the last one the rollback window starts."""
     if not is_stepwise(wanted.spec, memory, target, standings):
-        return memory
+        # A person has ended the window of one wave, and the next wave gets its own.
+        is_done = memory.window_started_at == EPOCH and not in_own_window(wanted, target)
+        return replace(memory, window_started_at="") if is_done else memory
     memory = waves.with_first_wave(wanted, memory, standings, now)
     while True:
         share = current_share(wanted, memory, target, standings)
@@ -98,6 +101,13 @@ def window_is_over(wanted: Wanted, memory: Memory, now: datetime) -> bool:
     window = wanted.window_seconds
     successful = metric_results.result(memory.analysis).phase is MetricPhase.SUCCESSFUL
     return successful and seconds_since(memory.window_started_at, now) >= window
+
+
+def in_own_window(wanted: Wanted, target: Target) -> list[AssessedPod]:
+    """Returns the pods whose agent times a rollback window, as it does for a process that is not
+    held."""
+    watching = (p for p in wanted.pods if p.progress and p.progress.state is PodState.WATCHING)
+    return [pod for pod in watching if pod.progress and pod.progress.revision == target.revision]
 
 
 def _digest(steps: Sequence[Step]) -> str:

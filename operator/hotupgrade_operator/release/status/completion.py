@@ -5,6 +5,7 @@ A pipeline trusts both answers: it must neither succeed early nor wait forever.
 
 from datetime import datetime
 
+from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
@@ -152,7 +153,8 @@ def stall(wanted: Wanted, plan: Plan) -> ConditionContent | None:
         return false(where.value, f"{pod.name}: {problem_of(pod, where)}")
     if pod.crash_looping and pod.committed_revision == plan.target.revision:
         text = f"{pod.name} has the version, and its app crashes at each start: see `kubectl logs`"
-        return false(Cause.UNREACHABLE.value, text)
+        why = f"; {pod.start_problem}" if pod.start_problem else ""
+        return false(FailureReason.PROCESS_EXITED.value, text + why)
     if pod.boot_failure and (
         unusable := source_conditions.of_revision(wanted, pod.awaited_revision)
     ):

@@ -1,5 +1,7 @@
 """Decides all conditions of a HotUpgrade, its phase and status.delivery."""
 
+from datetime import datetime
+
 from hotupgrade_api.analysis_status import MetricPhase
 from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_api.resource_status import (
@@ -11,10 +13,12 @@ from hotupgrade_api.resource_status import (
     PreflightLevel,
 )
 from hotupgrade_api.upgrade_record import Method
+from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.release.delivery.table import may_roll
 from hotupgrade_operator.release.model import metric_results
 from hotupgrade_operator.release.model.causes import CauseId
 from hotupgrade_operator.release.model.condition import (
+    MISSING,
     WAITED_FOR,
     ConditionContent,
     ConditionType,
@@ -53,6 +57,7 @@ from hotupgrade_operator.release.status.ready import (
 from hotupgrade_operator.release.status.upgrade_records import open_record
 from hotupgrade_operator.release.ways.rolling import STUCK
 
+MISSING_SECONDS = 2  # less than an idle HotUpgrade waits for its second reconcile
 BLOCKING_CHECKS: dict[str, CauseId] = {  # those of running pods; the table names the others
     PreflightCheck.TWIN: CauseId.NO_IMAGE_CHANGE,
     PreflightCheck.MEMORY_HEADROOM: CauseId.MEMORY_LIMIT,
@@ -101,6 +106,18 @@ def conditions(
         ConditionType.NETWORK_READY: _network_ready(plan),
         ConditionType.PREFLIGHT: _preflight(plan, after),
     }
+
+
+def finished(wanted: Wanted, found: dict[str, ConditionContent], now: datetime) -> ConditionContent:
+    """`kubectl wait` waits for one condition, so this one has either outcome. An object that is
+    missing may be the next one of the same `kubectl apply`, and gets a moment."""
+    ready = found[ConditionType.READY]
+    has_ended = "True" in (ready.status, found[ConditionType.STALLED].status)
+    if has_ended and ready.reason in MISSING:
+        before = (each for each in wanted.seen.status.conditions if each.reason == ready.reason)
+        times = (each.last_transition_time for each in before if each.type == ConditionType.STALLED)
+        has_ended = any(seconds_since(time, now) >= MISSING_SECONDS for time in times)
+    return true(ready.reason) if has_ended else false(ready.reason)
 
 
 def phase(wanted: Wanted, plan: Plan, found: dict[str, ConditionContent], complete: bool) -> Phase:

@@ -5,7 +5,7 @@ from enum import StrEnum
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.objects.hot_upgrade import Event
-from hotupgrade_operator.release.model.condition import ConditionType, Reason
+from hotupgrade_operator.release.model.condition import MISSING, ConditionType, Reason
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.status.connections import cut_message
@@ -36,8 +36,12 @@ def events(seen: Observation, after: HotUpgradeStatus, plan: Plan) -> list[Event
     if cut := cut_message(before, after):
         found.append(Event(EventReason.CONNECTIONS_CUT, cut, warning=True))
     old = {c.type: (c.status, c.reason) for c in before.conditions}
+    finished = ConditionType.FINISHED
     for condition in after.conditions:
-        if old.get(condition.type) == (condition.status, condition.reason):
+        is_new = old.get(condition.type) != (condition.status, condition.reason)
+        if condition.reason in MISSING:  # not for an object that the same apply brings next
+            is_new = after.is_true(finished) and old.get(finished) != ("True", condition.reason)
+        if not is_new:
             continue
         if condition.reason == Reason.NO_PODS and not before.pods:
             continue  # `enable` labels the pod template only after it has created the HotUpgrade

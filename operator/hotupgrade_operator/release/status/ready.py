@@ -24,6 +24,7 @@ from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout import users
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.plan import Plan
+from hotupgrade_operator.release.rollout.rejection import crash_of
 from hotupgrade_operator.release.status import completion, failure
 from hotupgrade_operator.release.status.pod_problems import first_of
 from hotupgrade_operator.release.status.preflight import most_serious
@@ -59,7 +60,7 @@ def ready_condition(
     is_paused = plan.goal is Goal.WAIT or step_waits(wanted, after)
     takes_steps = plan.replacement is Replacement.IN_STEPS and not (is_paused or plan.overdue)
     if plan.fallback and (plan.replacement in BY_CONTROLLER or takes_steps):
-        text = f"{progress}; {plan.fallback.text}"
+        text = f"{progress}; {plan.fallback.text}{crash_of(wanted, plan.target)}"
         return false(Reason.ROLLING_OUT, text + ("" if takes_steps else _ungated(wanted)))
     if (stalled := completion.stall(wanted, plan)) is not None:
         kept = "" if stalled.reason == Reason.PODS_NOT_REPLACED else _kept(wanted)  # it says why
@@ -225,16 +226,30 @@ def _rolled_back(
     elif wanted.follows_workload and wanted.is_accepted:
         text += "; its hold was ended, so new pods run it: set another image, or ask to `retry`"
     if rejected.reason in failure.NOT_STARTED and wanted.delivery.may_overlap:
-        patch = """--type merge --patch '{"spec":{"handoff":{"overlap":"Never"}}}\'"""
-        seen = wanted.seen
-        command = f"kubectl patch hotupgrade {seen.name} --namespace {seen.namespace} {patch}"
-        text += f"; if it only fails beside the old process, stop that one first: {command}"
+        text += _after_failed_process(wanted, rejected, after)
     if not isinstance(wanted.resolution, Resolved):
         now = "waits" if wanted.is_pulling else "is refused"
         text += f"; the current spec {now}: {wanted.resolution.message}"
     if plan.overdue and plan.fallback is not None:
         # A StatefulSet replaces no pod while one before it is not ready.
         text += f"; {plan.fallback.message}: if this pod blocks the rolling update, delete it"
+    return text
+
+
+def _after_failed_process(wanted: Wanted, rejected: HistoryEntry, after: HotUpgradeStatus) -> str:
+    """Says where the cause is. A process that has had users could run beside the old one."""
+    name, namespace, text = wanted.seen.name, wanted.seen.namespace, ""
+    pod = next((each for each in wanted.pods if each.name == rejected.pod), None)
+    if pod is None or (last := pod.progress) is None or last.revision != rejected.revision:
+        return ""
+    if after.upgrades and not after.failure_log.lines:
+        where = "--all-containers" if pod.twin else f"--container {pod.record.container}"
+        since = f"--since-time {after.upgrades[-1].started_at}"
+        text += f"; its output: kubectl logs {pod.name} --namespace {namespace} {where} {since}"
+    if not (last.weighted_at or last.flipped_at):
+        patch = """--type merge --patch '{"spec":{"handoff":{"overlap":"Never"}}}\'"""
+        command = f"kubectl patch hotupgrade {name} --namespace {namespace} {patch}"
+        text += f"; if it only fails beside the old process, stop that one first: {command}"
     return text
 
 

@@ -38,7 +38,12 @@ from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.rollout.pod_counts import flipped, pods_in_flight, reports_failure
 from hotupgrade_operator.release.rollout.stable_versions import with_stable_image
 from hotupgrade_operator.release.status import completion, failure
-from hotupgrade_operator.release.status.conditions import conditions, delivery_status, phase
+from hotupgrade_operator.release.status.conditions import (
+    conditions,
+    delivery_status,
+    finished,
+    phase,
+)
 from hotupgrade_operator.release.status.connections import connections
 from hotupgrade_operator.release.status.plain_messages import with_plain_messages
 from hotupgrade_operator.release.status.pod_problems import failed_pods
@@ -124,6 +129,7 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
     after = _with_followed_tag(wanted, with_upgrades(wanted, plan, after, complete, time))
     contents = conditions(wanted, after, plan, complete)
     told = failure.with_outage(wanted.seen.name, after, contents)
+    told = {**told, ConditionType.FINISHED: finished(wanted, contents, now)}
     after = replace(
         after,
         conditions=[
@@ -276,6 +282,7 @@ def second_status(seen: Observation, now: datetime) -> HotUpgradeStatus:
         ConditionType.RECONCILING: false(Reason.SETTLED),
         ConditionType.STALLED: true(reason, text),
         ConditionType.PROGRESSING: false(reason),
+        ConditionType.FINISHED: true(reason),
     }
     status = replace(
         seen.status,

@@ -151,7 +151,7 @@ func (l *Launcher) handleCrashLocked(g *process.Generation) {
 	switch u := l.upgrades.from(g).heaviest(); {
 	case g.Number == 1 && g.StartError != nil && !shortage.Is(g.StartError): // the command does not exist, for example
 		logging.Event("cannot run the app", "error", g.StartError.Error())
-		logging.Termination("cannot run the app: " + g.StartError.Error())
+		logging.Termination(g.StartError.Error())
 		l.generations.Stopping = true
 	case l.firstStart.RecordExit(g, !l.sockets.IsEmptyLocked()):
 		l.clock.After(0, func() { l.execAsProcessOne(g) })

@@ -65,6 +65,24 @@ def test_promote_full_skips_every_step_and_a_second_promote_the_window() -> None
     assert w.condition("Ready") == ("True", "Upgraded")
 
 
+def test_promote_ends_the_window_of_one_wave_if_each_agent_times_its_own() -> None:
+    w = world(None)
+    w.settle()
+    w.apply(spec(GOOD, strategy=Strategy(max_concurrent=2)))
+
+    def committed() -> int:
+        for _ in range(5):
+            w.reconcile()  # no window ends by itself
+        return sum(pod.committed_revision == NEW for pod in w.wanted.pods)
+
+    assert committed() == 0
+    w.request("promote/1")
+    assert (committed(), w.seen.status.request_refused) == (2, "")
+    w.request("promote/2")
+    assert committed() == 4
+    assert w.condition("Ready") == ("True", "Upgraded")
+
+
 def test_paused_upgrade_starts_no_pod_until_resume() -> None:
     w = world(GOOD)
     w.reconcile()

@@ -3,20 +3,24 @@
 from dataclasses import replace
 
 import msgspec
+import pytest
 
+from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.strategy import Strategy, StrategyType
 from hotupgrade_operator.features.plan import make_plan
 from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.release.status.failure import outage
 from hotupgrade_operator.release.status.render import render
 from hotupgrade_operator.release.wanted.find import find_wanted
-from tests.worlds.world import GOOD, World, world
+from tests.worlds.world import BAD, GOOD, World, spec, world
 
-EXITS = "container web keeps exiting: exit status 126: cannot run the app: exec format error"
+EXITS = "container web keeps exiting: exit status 126: cannot run /app: exec format error"
 
 
 def crash(w: World, name: str) -> None:
-    w.stop_launcher(name, crash_looping=True)
-    w.put(msgspec.structs.replace(w.find(name), start_problem=EXITS))
+    """The kubelet reports CrashLoopBackOff only for a part of the time."""
+    w.stop_launcher(name)
+    w.put(msgspec.structs.replace(w.find(name), start_problem=EXITS, restarts=1))
 
 
 def test_crashing_pod_is_reported_with_its_cause_and_not_as_unreachable() -> None:
@@ -27,6 +31,42 @@ def test_crashing_pod_is_reported_with_its_cause_and_not_as_unreachable() -> Non
     assert w.condition("Degraded") == ("True", "ProcessExited")
     assert w.message("Degraded") == f"web-1: {EXITS}"
     assert [(p.reason, p.message) for p in w.seen.status.failed_pods] == [("ProcessExited", EXITS)]
+
+
+@pytest.mark.parametrize("has_served", [False, True])
+def test_only_a_process_that_never_served_may_have_to_stop_first(has_served: bool) -> None:
+    w = world(None)
+    w.settle()
+    w.apply(spec(GOOD))
+    w.reconcile()
+    pod = next(each for each in w.seen.pods if w.running(each))
+    w.fail(pod, FailureReason.PROCESS_EXITED, "exit status 2")
+    pod = w.find(pod.name)
+    times = {"flipped_at": 100.0 * has_served, "finished_at": 112.0}
+    w.change(pod, progress=msgspec.structs.replace(pod.progress, **times))
+    w.settle()
+    message = w.message("Ready")
+    assert f"; its output: kubectl logs {pod.name} --namespace default --container " in message
+    assert ("exit status 2, after it had served for 12 s" in message) is has_served
+    assert ("stop that one first" in message) is not has_served
+
+
+def test_version_that_crashes_in_a_rolling_update_is_reported_with_its_cause() -> None:
+    w = world(None)
+    w.settle()
+    w.bad_crashes = True
+    w.apply(spec(BAD, strategy=Strategy(type=StrategyType.ROLLING_UPDATE)))
+    w.reconcile()
+    w.reconcile()
+    w.replace_pod(w.seen.pods[0])
+    new = next(each.name for each in w.seen.pods if not each.ready)
+    crash(w, new)
+    w.reconcile()
+    w.reconcile()
+    assert f"{new}: {EXITS}" in w.message("Ready")
+    w.wait(3600)
+    w.reconcile()
+    assert f"made no progress for 600 s; {new}: {EXITS}" in w.message("Stalled")
 
 
 def test_app_is_not_down_while_its_pods_without_the_label_serve() -> None:

@@ -1,0 +1,56 @@
+"""The condition Finished, for which a pipeline waits with kubectl alone."""
+
+from dataclasses import replace
+
+from hotupgrade_operator.objects.workload import Workload
+from hotupgrade_operator.release.status.events import events
+from tests.worlds.world import BAD, GOOD, World, spec, world
+
+
+def outcome(w: World) -> tuple[str, str]:
+    """What the manual's two commands read. The first prints the first condition's message."""
+    ready = w.seen.status.conditions[0]
+    assert ready.type == "Ready"
+    assert {each.observed_generation for each in w.seen.status.conditions} == {w.seen.generation}
+    return w.condition("Finished")[0], ready.status
+
+
+def test_good_version_has_finished_when_it_is_ready() -> None:
+    w = world(None)
+    w.settle()
+    w.apply(spec(GOOD, paused=True))
+    w.settle()
+    assert outcome(w) == ("False", "False")
+    w.apply(spec(GOOD))
+    seen = set()
+    for _ in range(20):
+        w.reconcile()
+        seen.add(outcome(w))
+        w.finish()
+    assert (seen, outcome(w)) == ({("False", "False"), ("True", "True")}, ("True", "True"))
+
+
+def test_bad_version_has_finished_at_its_rejection_and_its_fix_begins_again() -> None:
+    w = world(BAD)
+    w.reconcile()
+    w.finish()
+    w.reconcile()
+    assert outcome(w) == ("True", "False")
+    assert "status is 'DOWN'" in w.message("Ready")
+    w.apply(spec(GOOD))
+    w.reconcile()
+    assert outcome(w) == ("False", "False")
+
+
+def test_workload_may_be_the_next_object_of_the_same_apply() -> None:
+    w = world(GOOD, pods=0)
+    w.seen = replace(w.seen, workload=Workload(found=False))
+
+    def warnings() -> list[str]:
+        before = w.seen
+        plan = w.reconcile()
+        return [each.reason for each in events(before, w.seen.status, plan) if each.warning]
+
+    assert (warnings(), warnings(), outcome(w)) == ([], [], ("False", "False"))
+    w.wait(3)
+    assert (warnings(), warnings(), outcome(w)) == (["WorkloadNotFound"], [], ("True", "False"))
