@@ -26,10 +26,9 @@ def test_successor_of_a_pod_waits_for_the_operator(namespace, artifacts, operato
     (first,) = workload.pods()
     with stopped_operator(operator, namespace):
         namespace.kubectl("delete", "pod", first.name)
-        until_refused(namespace, "cannot give this pod its named version")
+        until_refused(namespace, "named version")
         assert not workload.pods()
-    namespace.kubectl("scale", "deployment/web", "--replicas=2")  # ends the controller's pause
-    assert [response(pod) for pod in workload.until_pods_are_ready(2)] == ["v2", "v2"]
+    assert [response(pod) for pod in workload.until_pods_are_ready(1)] == ["v2"]
 
 
 def test_pod_that_the_backup_lacks_waits_for_the_operator(namespace, artifacts, operator):
@@ -43,10 +42,9 @@ def test_pod_that_the_backup_lacks_waits_for_the_operator(namespace, artifacts, 
     with stopped_operator(operator, namespace):
         assert RESTORE_WEBHOOK in namespace.refusal(replica_set)
         namespace.create(deployment, wanted)
-        until_refused(namespace, "this Deployment was restored")
+        until_refused(namespace, "data-version from the Deployment")
         assert not workload.pods()
-    namespace.kubectl("scale", "deployment/web", "--replicas=2")  # ends the controller's pause
-    assert [response(pod) for pod in workload.until_pods_are_ready(2)] == ["v2", "v2"]
+    assert [response(pod) for pod in workload.until_pods_are_ready(1)] == ["v2"]
 
 
 def test_successor_of_a_restored_pod_waits_while_its_deployment_is_missing(
@@ -63,11 +61,10 @@ def test_successor_of_a_restored_pod_waits_while_its_deployment_is_missing(
     restored = namespace.ready_pod("web")
     with stopped_operator(operator, namespace):
         namespace.kubectl("delete", "pod", restored.name)
-        until_refused(namespace, "this ReplicaSet was restored")
+        until_refused(namespace, "data-version from the ReplicaSet")
         assert not workload.pods()
     namespace.create(deployment, wanted)
-    namespace.kubectl("scale", "deployment/web", "--replicas=2")  # ends the controller's pause
-    assert [response(pod) for pod in workload.until_pods_are_ready(2)] == ["v2", "v2"]
+    assert [response(pod) for pod in workload.until_pods_are_ready(1)] == ["v2"]
 
 
 def test_copy_starts_without_a_hot_upgrade(namespace, artifacts):

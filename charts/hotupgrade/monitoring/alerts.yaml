@@ -146,7 +146,7 @@ groups:
       summary: "hotupgrade's webhook is not called: new pods get no launcher"
       description: >-
         Its MutatingWebhookConfiguration is missing, or the operator cannot set its CA. Pods created in
-        the meantime run their image's program without the launcher, and cannot be upgraded hot.
+        the meantime lack the launcher, and cannot be upgraded hot. Those that need a named version are refused.
       runbook_url: docs/monitor.md#hotupgradewebhookmissing
 
   - alert: HotUpgradeNoLeader
@@ -159,8 +159,23 @@ groups:
       description: >-
         The operator upgrades nothing and rolls back nothing, or Prometheus does not scrape it. Apps
         continue to serve. Agents finish or roll back the upgrades that they have started, but upgrades
-        with steps or an analysis wait until a replica leads.
+        with steps or an analysis wait until a replica leads. While no replica answers, pods that need
+        a named version are not created.
       runbook_url: docs/monitor.md#hotupgradenoleader
+
+  - alert: HotUpgradePodsRefused
+    # From the API server, because no operator may be running.
+    expr: |
+      sum by (policy) (
+        increase(apiserver_validating_admission_policy_check_total{enforcement_action="deny", policy=~".+-operator-(data|.+-version)"}[10m])
+      ) > 0
+    labels: {severity: critical}
+    annotations:
+      summary: "Pods that need a named version are not created ({{ $labels.policy }})"
+      description: >-
+        No operator answers, or it cannot inject these pods. They would start the older program of their
+        image. The workload's Event FailedCreate has the cause, and a way out that needs no operator.
+      runbook_url: docs/monitor.md#hotupgradepodsrefused
 
   - alert: HotUpgradeAnalysisInconclusive
     expr: |
