@@ -67,15 +67,15 @@ def test_no_request_fails_in_releases_a_fallback_and_an_outage_of_the_source(nam
     workload.until_ready("ProcessExited")
     assert (served(workload, 2), {pod.uid for pod in workload.pods()}) == (["v2", "v2"], first)
 
-    workload.upgrade({**files.spec("v3", "v3"), "requires": "Restart"})
-    assert served(workload, 2) == ["v3", "v3"]
+    workload.upgrade({**files.spec("v4", "v4"), "requires": "Restart"})
+    assert served(workload, 2) == ["v4", "v4"]
     assert not first & {pod.uid for pod in workload.pods()}
 
     namespace.kubectl("delete", "pod", SOURCE, "--now")
     namespace.kubectl("scale", "deployment/web", "--replicas=3")
-    assert served(workload, 3) == ["v3"] * 3
+    assert served(workload, 3) == ["v4"] * 3
     report = load.stop()
-    assert (report.failed, set(report.versions)) == (0, {"v1", "v2", "v3"}), report
+    assert (report.failed, set(report.versions)) == (0, {"v1", "v2", "v4"}), report
 
 
 @pytest.mark.long
@@ -87,14 +87,14 @@ def test_version_outlasts_a_new_name_of_the_image_its_hot_upgrade_and_an_undo(na
     namespace.kubectl("set", "image", "deployment/web", f"web={mirrored}")
     namespace.kubectl("rollout", "status", "deployment/web", TIMEOUT)
     assert served(workload, 1) == ["v2"]
-    workload.upgrade(artifacts.spec("v3", "v3"))
+    workload.upgrade(artifacts.spec("v4", "v4"))
 
     namespace.kubectl("delete", "hotupgrade", "web")
     namespace.kubectl("scale", "deployment/web", "--replicas=2")
-    until_serves(workload, "v3", "v3")
+    until_serves(workload, "v4", "v4")
     namespace.kubectl("rollout", "undo", "deployment/web")
     namespace.kubectl("rollout", "status", "deployment/web", TIMEOUT)
-    until_serves(workload, "v3", "v3")
+    until_serves(workload, "v4", "v4")
 
     workload.upgrade(None)
     assert served(workload, 2) == ["v1", "v1"]
