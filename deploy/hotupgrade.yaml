@@ -225,7 +225,7 @@ spec:
                 type: object
                 properties:
                   source:
-                    description: Where the file is fetched from. A change of the source alone starts no upgrade. Exactly one of its fields is set.
+                    description: Where the file is fetched from. Another source alone starts no upgrade; one pod checks it. Exactly one of its fields is set.
                     type: object
                     properties:
                       http:
@@ -1404,7 +1404,7 @@ spec:
                     - BootImage
                     - Wait
                     type: string
-                    description: 'Wait: the pod starts when the artifact is fetched, as with an image. BootImage: the pod starts the program of its image.'
+                    description: 'Wait: the pod starts when it has the artifact, from its source or from a running pod. BootImage: the pod starts the program of its image.'
                 description: What new pods run during an upgrade.
               missedInjection:
                 enum:
@@ -1872,7 +1872,7 @@ spec:
                       type: object
                       properties:
                         source:
-                          description: Where the file is fetched from. A change of the source alone starts no upgrade. Exactly one of its fields is set.
+                          description: Where the file is fetched from. Another source alone starts no upgrade; one pod checks it. Exactly one of its fields is set.
                           type: object
                           properties:
                             http:

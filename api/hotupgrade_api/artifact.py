@@ -120,7 +120,7 @@ class Artifact(Wire, frozen=True, kw_only=True):
     command that it replaces."""
 
     source: Source | None = None
-    """Where the file is fetched from. A change of the source alone starts no upgrade."""
+    """Where the file is fetched from. Another source alone starts no upgrade; one pod checks it."""
     sha256: Sha256 | None = None
     """The file's digest; for an archive, that of the archive. It may be the file's line of
     sha256sum or checksums.txt, or begin with `sha256:`. A file with another digest is never run."""

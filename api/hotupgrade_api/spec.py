@@ -60,8 +60,8 @@ class NewPods(Wire, frozen=True, kw_only=True):
     revision: NewPodsRevision = NewPodsRevision.STABLE
     """The revision that a new pod starts with during an upgrade."""
     on_fetch_failure: OnFetchFailure = OnFetchFailure.WAIT
-    """Wait: the pod starts when the artifact is fetched, as with an image. BootImage: the pod
-    starts the program of its image."""
+    """Wait: the pod starts when it has the artifact, from its source or from a running pod.
+    BootImage: the pod starts the program of its image."""
 
 
 class MissedInjection(StrEnum):
