@@ -14,7 +14,7 @@ from pathlib import Path
 
 from tests.simulation.search import at_each_write, judged, shrunk
 from tests.stories.judge import Verdict
-from tests.stories.story import Story, story_of
+from tests.stories.story import Story, simulated_story_of
 
 LOGS = Path(__file__).parents[2] / "build/simulation"
 MOST_SEEDS = 200_000  # in which it looks for the words of WITH
@@ -32,14 +32,15 @@ def chosen():
         return {f"story-{place}": story for place, story in enumerate(stories, 1)}
     first = number("FIRST", random.randrange(10**8))
     seeds = os.environ.get("SEEDS", "").split() or _seeds(first, number("COUNT", 1000))
-    return {f"seed-{seed}": story_of(int(seed)) for seed in seeds}
+    return {f"seed-{seed}": simulated_story_of(int(seed)) for seed in seeds}
 
 
 def _seeds(first, count):
     if not (words := set(os.environ.get("WITH", "").split())):
         return range(first, first + count)
     every = range(first, first + MOST_SEEDS)
-    fitting = (seed for seed in every if words <= set(re.split("[ :;]", str(story_of(seed)))))
+    texts = ((seed, str(simulated_story_of(seed))) for seed in every)
+    fitting = (seed for seed, text in texts if words <= set(re.split("[ :;]", text)))
     if not (seeds := list(islice(fitting, count))):
         raise ValueError(f"WITH is {os.environ['WITH']!r}: must be words that one story can have")
     return seeds

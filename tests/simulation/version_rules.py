@@ -3,7 +3,6 @@
 from dataclasses import dataclass
 
 from hotupgrade_api import clock
-from hotupgrade_operator.admission.injection.inject import is_injected
 from tests.e2e.ledger import NAME
 from tests.simulation.kubernetes.admission import CONTROLLER, OPERATOR, USER, WORKLOADS
 from tests.simulation.kubernetes.api_server import is_ready, owner_of
@@ -71,8 +70,6 @@ class VersionRules:
             self._asked += [version, self._last_named] if version < self._last_named else [version]
 
     def _note_pod(self, pod):
-        if not is_injected(pod):
-            return
         namespace, owner = pod["metadata"]["namespace"], owner_of(pod)
         admitted_at = clock.monotonic() - ADMISSION_SECONDS
         known = (place for at, place in self._arrivals if at < admitted_at)
