@@ -16,10 +16,11 @@ ADMISSION_SECONDS = 1  # from the webhook's look at the status until the pod is 
 @dataclass(frozen=True)
 class NewPod:
     """oldest: the place in `asked` of the oldest version that it may start.
-    is_outgoing: its ReplicaSet does not have the Deployment's template."""
+    of_template: if its ReplicaSet does not have the Deployment's template, the versions that had
+    been asked for when that ReplicaSet was created."""
 
     oldest: int
-    is_outgoing: bool
+    of_template: tuple | None
 
 
 class VersionRules:
@@ -29,6 +30,7 @@ class VersionRules:
         self._last_named = 0
         self._arrivals = []  # when the status has reported which of them, by its place
         self._served = set()  # the versions that have been ready in some pod
+        self._of_template = {}  # by a ReplicaSet's UID: `asked` when it was created
         self._new_pods = {}  # by UID, until their first process starts
         world.server.subscribers.append(self._changed)
 
@@ -42,7 +44,7 @@ class VersionRules:
         seen, asked = f"{ledger.sandbox.name} starts v{version}", self._asked[pod.oldest :]
         if version not in asked:
             self._report(Rule.PLAIN_START, f"{seen}, and the user has asked for {asked}")
-        elif pod.is_outgoing and not self._has_data and version not in {*self._served, asked[0]}:
+        elif pod.of_template and version not in {*self._served, *pod.of_template}:
             self._report(Rule.PLAIN_START, f"{seen}, which is unproven, with an earlier template")
 
     def note_ready(self, ledger):
@@ -60,6 +62,8 @@ class VersionRules:
                 self._last_named = named
         elif change.plural in WORKLOADS and user == USER:
             self._note_image(before, after)
+        elif change.plural == "replicasets" and not (before or self._has_data):
+            self._of_template[after["metadata"]["uid"]] = tuple(self._asked)
         elif change.plural == "pods" and change.type == "ADDED" and user == CONTROLLER:
             self._note_pod(after)
 
@@ -78,7 +82,8 @@ class VersionRules:
         is_outgoing = bool(replica_set and deployment) and (
             template_of(replica_set) != deployment["spec"]["template"]
         )
-        self._new_pods[pod["metadata"]["uid"]] = NewPod(max(known, default=0), is_outgoing)
+        of_template = self._of_template.get(owner["uid"]) if is_outgoing else None
+        self._new_pods[pod["metadata"]["uid"]] = NewPod(max(known, default=0), of_template)
 
     def _check_status(self, found):
         """Ready must be true for the generations that it names."""

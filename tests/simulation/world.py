@@ -38,6 +38,7 @@ from tests.simulation.timeline import describe
 from tests.simulation.timing import Delay, Timing
 from tests.simulation.version_rules import VersionRules
 from tests.stories.judge import Data
+from tests.stories.observations import has_rolled_out
 from tests.stories.story import Kind
 
 CONTROLLERS = {
@@ -246,19 +247,9 @@ class Site:
     async def _rollout(self, seconds):
         """As `kubectl rollout status`."""
         deadline = clock.monotonic() + seconds
-        while not _has_rolled_out(*self.list(self._shape.kind.lower())):
+        while not has_rolled_out(*self.list(self._shape.kind.lower())):
             if clock.monotonic() > deadline:
                 return 1, "timed out waiting for the condition"
             await asyncio.sleep(POLL_SECONDS)
         await self._world.timing.wait(Delay.WATCH)
         return 0, "successfully rolled out"
-
-
-def _has_rolled_out(workload):
-    status = workload.get("status", {})
-    names = ("replicas", "updatedReplicas", "availableReplicas")
-    if workload["kind"] == "DaemonSet":
-        names = ("desiredNumberScheduled", "updatedNumberScheduled", "numberAvailable")
-    counts = {status.get(name, 0) for name in names}
-    is_observed = status.get("observedGeneration") == workload["metadata"]["generation"]
-    return is_observed and counts == {workload["spec"].get("replicas", status.get(names[0]))}

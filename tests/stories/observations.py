@@ -60,3 +60,13 @@ def running_containers(pod: Object) -> dict[str, str]:
     every = [*status.get("initContainerStatuses", []), *status.get("containerStatuses", [])]
     running = [each for each in every if "running" in each["state"]]
     return {each["name"]: each["containerID"].partition("://")[2] for each in running}
+
+
+def has_rolled_out(workload: Object) -> bool:
+    status = workload.get("status", {})
+    names = ("replicas", "updatedReplicas", "availableReplicas")
+    if workload["kind"] == "DaemonSet":
+        names = ("desiredNumberScheduled", "updatedNumberScheduled", "numberAvailable")
+    counts = {status.get(name, 0) for name in names}
+    is_observed = status.get("observedGeneration") == workload["metadata"]["generation"]
+    return is_observed and counts == {workload["spec"].get("replicas", status.get(names[0]))}

@@ -32,6 +32,7 @@ from tests.stories.named import NamedVersion
 from tests.stories.observations import (
     backs_off,
     conditions,
+    has_rolled_out,
     pod_uids,
     ready_condition,
     ready_message,
@@ -574,7 +575,9 @@ class Player:
             return self.goal.is_met(answers)
         true = {name for name, is_true in conditions(self.site).items() if is_true}
         if self.goal.is_rightly_rejected(self._shape, answers):
-            return "Stalled" in true and "Reconciling" not in true
+            # No rollout is held for a named version, so that of an edit may still be under way.
+            rolls = self._names_versions and not has_rolled_out(*self.site.list(self._kind))
+            return "Stalled" in true and "Reconciling" not in true and not rolls
         return "Ready" in true and self.goal.is_met(answers)
 
     def _check(self, seconds: float) -> Check:
