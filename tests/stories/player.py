@@ -212,6 +212,10 @@ class Player:
             self._replace_stuck_pods()
         self._await_end(events)
         if release.moment is Moment.DONE and not self.faults():
+            if Event.OTHER_IMAGE in release.events and self._is_applied:
+                self._note("a person takes the rejected version out of the HotUpgrade")
+                self._undo()
+                self._await_end(release.events)
             self._cause_events(release)
             self._mend()
             self._await_end(release.events)
