@@ -576,6 +576,83 @@ FOUND = (
         "StatefulSet 1 migration Image: good stopping +0 undo +0.4 kill-operator +0 lose-sandbox"
         " / 2",
     ),
+    found(
+        "lost-pods-in-a-stuck-fallback",
+        "Deployment 2 stateless Path named url fallback: broken failed +0 drain",
+    ),
+    found(
+        "last-good-version-ends-a-stuck-fallback",
+        "Deployment 1 stateless Path named url fallback: good; broken failed +0.3 undo",
+    ),
+    found(
+        "last-good-version-ends-a-stuck-fallback-after-steps",
+        "Deployment 1 stateless Path steps named url fallback: good; broken failed +0 undo",
+    ),
+    found(
+        "last-good-version-ends-a-stuck-fallback-without-old-pods",
+        "DaemonSet 1 stateless Path named url fallback: good; broken failed +0 undo",
+    ),
+    found(
+        "stale-digest",
+        "Deployment 1 stateless Path named url: good done +0 stale-digest +0 scale-up",
+    ),
+    found(
+        "pinned-image",
+        "StatefulSet 1 database Path named url: good done +2 pin-image",
+    ),
+    found(
+        "mirrored-and-patched-image",
+        "Deployment 1 stateless Path named: good done +2 mirror-image +4 patch-image",
+    ),
+    found(
+        "image-with-another-program",
+        "Deployment 1 database Path named url: good done +0 other-image",
+    ),
+    found(
+        "pod-after-the-hot-upgrade-is-deleted",
+        "Deployment 1 stateless Path named url: good done +2 delete-hotupgrade +0 scale-up",
+    ),
+    found(
+        "pod-while-the-release-server-is-down",
+        "Deployment 1 stateless Path named url: good done +0 source-down +0 scale-up",
+    ),
+    found(
+        "corrected-url",
+        "Deployment 1 database Path named url: good done +0 source-moves +0 evict",
+    ),
+    found(
+        "variable-after-its-version",
+        "Deployment 2 stateless Path named url: unconfigured set +1 configure",
+    ),
+    found(
+        "variable-before-its-version",
+        "Deployment 2 stateless Path named url: unconfigured before +0 configure",
+    ),
+    found(
+        "rollout-undo-keeps-the-version",
+        "Deployment 1 database Path named url: good before +0 edit; good done"
+        " +0 delete-hotupgrade +0 rollout-undo",
+    ),
+    found(
+        "fix-waits-for-a-pinned-image-that-waits-for-it",
+        "StatefulSet 2 database Path named: good; broken failed +0 pin-image",
+    ),
+    found(
+        "version-waits-for-an-edit-that-waits-for-it",
+        "StatefulSet 2 database Path steps named: unconfigured",
+    ),
+    found(
+        "image-after-its-version-has-started",
+        "StatefulSet 1 database Path steps named url: good set +1 other-image / 8563",
+    ),
+    found(
+        "image-after-its-version-and-no-old-pod-is-seen",
+        "Deployment 1 database Path named url: good set +0.3 other-image / 6017 slow-agents 1",
+    ),
+    found(
+        "image-after-its-fallback",
+        "Deployment 1 database Path named url fallback: good set +0 other-image / 9067",
+    ),
 )
 
 

@@ -9,6 +9,7 @@ from typing import Any, TypeVar
 
 import msgspec
 
+from hotupgrade_api import clock
 from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.handoff import Overlap
 from hotupgrade_api.resource_status import HotUpgradeStatus
@@ -42,6 +43,7 @@ from hotupgrade_operator.release.model.observation import UNREAD
 from hotupgrade_operator.release.model.revisions import stable
 from hotupgrade_operator.release.validation.spec import spec_problem
 from hotupgrade_operator.release.validation.workload import APPS, workload_problem
+from hotupgrade_operator.release.wanted import same_apply
 from hotupgrade_operator.release.wanted.spec_in_force import accepted_spec
 from hotupgrade_operator.runtime.settings import Settings
 from hotupgrade_operator.runtime.tasks import SharedCalls
@@ -187,7 +189,8 @@ class InjectionReader:
             suspended, sign = status.injection.problem, status.identity_sign
             generation = resource.metadata.generation
             image, token = eligibility.app_image(pod, spec), token_of_template(pod)
-            boot = boot_config(spec, status, generation, image, started, token)
+            known = same_apply.for_image(status, image, clock.now())
+            boot = boot_config(spec, known, generation, image, started, token)
         return Injection(
             uid=uid,
             spec=spec,

@@ -73,6 +73,10 @@ class Workload:
     # The access modes of the claims that the app writes to. None: they were not looked up.
     claims: Mapping[str, tuple[str, ...]] | None = None
 
+    def lacks_image(self, image: str) -> bool:
+        """Returns whether its template is known, and has only other images."""
+        return bool(self.containers) and all(each.image != image for each in self.containers)
+
     @property
     def held(self) -> bool:
         return self.hold.state.is_held

@@ -92,12 +92,15 @@ def named_version(memory: RememberedStatus, revisions: Iterable[str]) -> str:
 
 def current_base(seen: Observation) -> Base | None:
     """Returns the image of the newest pod. Until a named version has run there, its program is
-    taken to be the command's first word. If that is wrong, no other image matches it."""
+    taken to be the command's first word. If that is wrong, no other image matches it. While the
+    workload brings another image that no pod has yet, nothing is known."""
     known = [pod for pod in seen.pods if pod.agent and pod.agent.base.image and not pod.terminating]
     newest = max(known, key=lambda pod: pod.created, default=None)
     if newest is None or newest.agent is None:
         return None
     base = newest.agent.base
+    if seen.workload.rolling and seen.workload.lacks_image(base.image):
+        return None
     return Base(image=base.image, program=base.program or base.sha256)
 
 

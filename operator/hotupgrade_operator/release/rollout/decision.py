@@ -13,7 +13,7 @@ from hotupgrade_operator.release.model.resolution import PullingInNewPod
 from hotupgrade_operator.release.model.revisions import REJECTED, Target, entry, stable
 from hotupgrade_operator.release.model.standing import Standings
 from hotupgrade_operator.release.model.standings import find_rollback_standings, find_standings
-from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.rollout import steps
 from hotupgrade_operator.release.rollout.rejection import Rejection, find_rejection
 from hotupgrade_operator.release.ways import rolling, rolling_in_steps
@@ -128,7 +128,14 @@ def _waits_for_rollout(wanted: Wanted, memory: Memory, target: Target) -> bool:
     comes_first = (
         wanted.rolls_out_image or wanted.awaits_edit or _rolls_out_fix(wanted, memory, target)
     )
-    return comes_first and memory.update_revision != target.revision
+    is_new = memory.update_revision != target.revision
+    return comes_first and is_new and not _rollout_needs_version(wanted, memory)
+
+
+def _rollout_needs_version(wanted: Wanted, memory: Memory) -> bool:
+    """A rollout waits for a pod that is down, and only a later version may open that pod's data."""
+    down = (pod for pod in wanted.pods if pod.is_live and (pod.is_down or pod.keeps_crashing))
+    return wanted.release is Release.NAMED and any(memory.started.includes(p.name) for p in down)
 
 
 def _rolls_out_fix(wanted: Wanted, memory: Memory, target: Target) -> bool:

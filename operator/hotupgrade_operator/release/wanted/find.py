@@ -82,6 +82,8 @@ def _find(seen: Observation, now: datetime, unchecked: Resolution | None = None)
     memory, edit = seen.memory, Edit.NONE
     if is_accepted:
         memory = restart.next_memory(seen, spec, now)
+        if release is Release.NAMED:
+            memory = same_apply.for_newest_image(seen, memory, now)
         if release is Release.NAMED and not rolls:
             memory = same_apply.without_early_rejection(seen, memory, now)
             edit = same_apply.find_edit(seen, spec, memory, now)

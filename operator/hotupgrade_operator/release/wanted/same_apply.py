@@ -10,15 +10,22 @@ from enum import Enum, auto
 
 from msgspec.structs import replace
 
+from hotupgrade_api.resource_status import RememberedStatus
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.release.delivery.table import is_gated, may_roll
 from hotupgrade_operator.release.model import history
 from hotupgrade_operator.release.model.condition import DECIDED
+from hotupgrade_operator.release.model.history import Remembered
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import Observation
-from hotupgrade_operator.release.model.revisions import entry, is_rejected, wanted_revision
+from hotupgrade_operator.release.model.revisions import (
+    current_base,
+    entry,
+    is_rejected,
+    wanted_revision,
+)
 from hotupgrade_operator.release.model.wanted import AssessedPod
 
 SAME_APPLY_SECONDS = 30.0  # one apply writes HotUpgrade and workload within this time
@@ -35,8 +42,28 @@ class Edit(Enum):
     COMES_FIRST = auto()
 
 
-def has_just_begun(memory: Memory, now: datetime) -> bool:
+def has_just_begun(memory: RememberedStatus, now: datetime) -> bool:
     return seconds_since(memory.upgrade_started_at, now) <= SAME_APPLY_SECONDS
+
+
+def for_image(memory: Remembered, image: str, now: datetime) -> Remembered:
+    """A version may begin before the same apply has written this image. It is then not made for the
+    pods that it has found, so it forgets their image."""
+    known = entry(memory, memory.update_revision)
+    if not (known and known.base) or known.base.image == image:
+        return memory
+    if known.revision == memory.stable_revision or not has_just_begun(memory, now):
+        return memory
+    changed = [replace(each, base=None) if each is known else each for each in memory.history]
+    return replace(memory, history=changed)
+
+
+def for_newest_image(seen: Observation, memory: Memory, now: datetime) -> Memory:
+    """The pods tell its name if they can, because a webhook may change that of the template."""
+    newest, known = current_base(seen), entry(memory, memory.update_revision)
+    if not (known and known.base and seen.workload.lacks_image(known.base.image)):
+        return memory
+    return for_image(memory, newest.image if newest else "", now)
 
 
 def without_early_rejection(seen: Observation, memory: Memory, now: datetime) -> Memory:

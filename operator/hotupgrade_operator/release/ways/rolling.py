@@ -31,7 +31,7 @@ from hotupgrade_operator.release.model.image_process import moved_tag
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.resolution import Resolved
-from hotupgrade_operator.release.model.revisions import Target, entry
+from hotupgrade_operator.release.model.revisions import STABLE, Target, entry
 from hotupgrade_operator.release.model.standing import (
     FINISHED,
     IN_FLIGHT,
@@ -143,8 +143,15 @@ def is_unfinished(wanted: Wanted, memory: Memory) -> bool:
     revision = last.token.partition(".")[0]
     is_of_version = revision == IMAGE_REVISION or entry(memory, revision) is not None
     goes_on = workload.token == last.token and workload.rolling and not last.ended
-    is_named = wanted.release is Release.NAMED and is_of_version
-    return is_named and goes_on and not wanted.delivery.rules.is_ordered
+    is_left = (is_of_version and goes_on) or _has_unproven_pod(wanted, memory)
+    return wanted.release is Release.NAMED and is_left and not wanted.delivery.rules.is_ordered
+
+
+def _has_unproven_pod(wanted: Wanted, memory: Memory) -> bool:
+    """A workload shows no rolling update once its old pods are gone, even if none is ready."""
+    unproven = {e.revision for e in memory.history if e.artifact and e.result != STABLE}
+    created = (pod for pod in wanted.pods if pod.is_live and pod.boot_revision in unproven)
+    return any(not pod.ready and pod.committed_revision == pod.boot_revision for pod in created)
 
 
 def after_moved_tag(wanted: Wanted) -> list[StartRollingUpdate]:
@@ -186,7 +193,8 @@ def _remaining_obstacle(
     wanted: Wanted, memory: Memory, target: Target, left: Standings, rollback: bool, now: datetime
 ) -> Obstacle | None:
     """Says why the unfinished pods roll; None if they go hot, or new pods would not help."""
-    if not rollback and wanted.step(memory) is not None:
+    is_return = wanted.release is Release.NAMED and target.revision == memory.stable_revision
+    if not (rollback or is_return) and wanted.step(memory) is not None:
         return None
     if not rollback and any(pod.is_outgoing for pod, _ in left):
         return WITH_EDIT
