@@ -46,7 +46,11 @@ def with_reports(seen: Observation, memory: Remembered) -> Remembered:
     if not any(each.revision in in_use and _is_named(each) for each in memory.history):
         return memory
     pods = sorted(seen.pods, key=lambda pod: pod.created, reverse=True)
-    agents = [pod.agent for pod in pods if pod.agent and pod.agent.launcher and not pod.terminating]
+    agents = [
+        pod.agent if pod.agent and pod.agent.launcher else None
+        for pod in pods
+        if not pod.terminating
+    ]
     history = [_reported(e, agents) if e.revision in in_use else e for e in memory.history]
     return replace(memory, history=history)
 
@@ -55,14 +59,18 @@ def _is_named(known: HistoryEntry) -> bool:
     return known.artifact is not None and not known.image
 
 
-def _reported(known: HistoryEntry, agents: Sequence[AgentStatus]) -> HistoryEntry:
-    """`agents` begins with that of the newest pod."""
-    if not (_is_named(known) and known.base and agents):
+def _reported(known: HistoryEntry, agents: Sequence[AgentStatus | None]) -> HistoryEntry:
+    """`agents` begins with that of the newest pod, and has None for a pod that does not answer."""
+    newest = next(filter(None, agents), None)
+    if not (_is_named(known) and known.base and newest):
         return known
-    base, newest = known.base, agents[0]
-    own = (each.base for each in agents if each.revision == known.revision)
-    digests = {each.program for each in own if each.program and each.image == base.image}
-    if len(digests) == 1:
+    program = program_of(known.revision)
+    own = [each.base for each in agents if each and program_of(each.revision) == program]
+    base = known.base
+    if len(own) == len(agents) and len(set(own)) == 1 and own[0].program:
+        # A user who undoes a later image returns to this name, and `may_apply` must know it then.
+        base = own[0]
+    elif len(digests := {e.program for e in own if e.program and e.image == base.image}) == 1:
         base = replace(base, program=digests.pop())
     runs_own = program_of(newest.revision) == IMAGE_REVISION
     is_other = newest.base.is_other_image(base)

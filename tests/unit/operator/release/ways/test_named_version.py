@@ -142,6 +142,14 @@ def test_later_images_do_not_depend_on_a_superseded_version_until_it_returns():
     assert without_hot_upgrade(w, "app:1-patched") == GOOD
 
 
+def test_patched_image_gets_the_version_again_after_a_failed_image():
+    w = enabled(GOOD)
+    w.settle()
+    with_image(w, "app:1-patched", PROGRAM, revision_of(GOOD))
+    with_image(w, "app:2", "b" * 64, "image")
+    assert without_hot_upgrade(w, "app:1-patched") == GOOD
+
+
 def test_paused_deployment_keeps_the_stable_version_for_new_pods():
     w = enabled(GOOD)
     w.settle()
