@@ -6,6 +6,8 @@ from contextlib import AbstractAsyncContextManager, AsyncExitStack, suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
+from msgspec.structs import replace
+
 from hotupgrade_agent.fetch.retry import BOOT_RETRIES, FIRST_RETRIES, RetryPolicy
 from hotupgrade_agent.install import RESTORED, install, programs, report
 from hotupgrade_agent.sandbox_guard import must_be_replaced
@@ -175,10 +177,14 @@ async def stage_revision(
     from hotupgrade_agent.fetch.outbound import Outbound  # noqa: PLC0415
     from hotupgrade_agent.fetch.staging import stage  # noqa: PLC0415
 
-    outbound = Outbound.of(settings)
+    program = await stage(artifact, store, retries, Outbound.of(settings))
+    if wanted.base.sha256:
+        # Only a version that has proven itself has this digest. If its libraries differ now, the
+        # user has patched them in the workload's image.
+        program = replace(program, libraries={})
     record = RevisionRecord(
         revision=wanted.revision,
-        program=await stage(artifact, store, retries, outbound),
+        program=program,
         version=wanted.version,
         base=wanted.base,
         artifact=artifact,

@@ -347,6 +347,24 @@ def test_new_pod_runs_a_program_out_of_a_container_image(tmp_path: Path) -> None
         assert [path.name for path in (booting.store / IMAGES).iterdir()] == ["limit"]
 
 
+@pytest.mark.parametrize(("proven", "is_compared"), [("", True), ("a" * 64, False)])
+def test_stable_program_of_an_image_may_run_with_patched_libraries(
+    tmp_path: Path, proven: str, is_compared: bool
+) -> None:
+    source = OciSource(ref=f"web@sha256:{'5' * 64}", path=str(Path("/bin/cat").resolve()))
+    booting = Booting(tmp_path, BootConfig())
+    assert booting.run() == 0
+    copy = booting.store / IMAGES / copy_name(source)
+    take = [booting.store / LAUNCHER, "take", "--to", copy, source.path]
+    subprocess.run(take, timeout=60, check=True)
+    artifact, base = Artifact(source=Source(oci=source)), Base(image="web:1", sha256=proven)
+    booting.config = BootConfig(revision="r2", artifact=artifact, base=base)
+    assert booting.run() == 0
+    record = booting.current()
+    assert record is not None
+    assert bool(record.program.libraries) == is_compared
+
+
 def test_kubelet_that_gave_no_file_gets_none(tmp_path: Path) -> None:
     booting = Booting(tmp_path, config(f"http://127.0.0.1:{free_port()}/v2"))
     booting.told.unlink()
