@@ -4731,8 +4731,9 @@ spec:
       variables.mayStartItsImage || !variables.record.contains('"refused":"') || variables.record.contains('"notMember":true')
     message: this pod needs a named version, and cannot get it
     messageExpression: >-
-      'this pod needs a named version, and cannot get it; remove the cause, or go back to the program of its image with a ' +
-      'HotUpgrade without spec.artifact: ' + variables.record
+      'this pod needs a named version, and cannot get it; ' + (variables.record.contains('"withoutSpec":true') ?
+      'create its HotUpgrade again, or start the program of its image: remove the annotation hotupgrade.io/data-version from the Deployment' :
+      'remove the cause, or go back to the program of its image with a HotUpgrade without spec.artifact') + ': ' + variables.record
 
 ---
 # Source: hotupgrade/templates/admission-version.yaml
@@ -4803,8 +4804,9 @@ spec:
       variables.mayStartItsImage || !variables.record.contains('"refused":"') || variables.record.contains('"notMember":true')
     message: this pod needs a named version, and cannot get it
     messageExpression: >-
-      'this pod needs a named version, and cannot get it; remove the cause, or go back to the program of its image with a ' +
-      'HotUpgrade without spec.artifact: ' + variables.record
+      'this pod needs a named version, and cannot get it; ' + (variables.record.contains('"withoutSpec":true') ?
+      'create its HotUpgrade again, or start the program of its image: remove the annotation hotupgrade.io/data-version from the ReplicaSet' :
+      'remove the cause, or go back to the program of its image with a HotUpgrade without spec.artifact') + ': ' + variables.record
 
 ---
 # Source: hotupgrade/templates/admission-version.yaml
@@ -4873,8 +4875,9 @@ spec:
       variables.mayStartItsImage || !variables.record.contains('"refused":"') || variables.record.contains('"notMember":true')
     message: this pod needs a named version, and cannot get it
     messageExpression: >-
-      'this pod needs a named version, and cannot get it; remove the cause, or go back to the program of its image with a ' +
-      'HotUpgrade without spec.artifact: ' + variables.record
+      'this pod needs a named version, and cannot get it; ' + (variables.record.contains('"withoutSpec":true') ?
+      'create its HotUpgrade again, or start the program of its image: remove the annotation hotupgrade.io/data-version from the StatefulSet' :
+      'remove the cause, or go back to the program of its image with a HotUpgrade without spec.artifact') + ': ' + variables.record
 
 ---
 # Source: hotupgrade/templates/admission-version.yaml
@@ -4943,8 +4946,9 @@ spec:
       variables.mayStartItsImage || !variables.record.contains('"refused":"') || variables.record.contains('"notMember":true')
     message: this pod needs a named version, and cannot get it
     messageExpression: >-
-      'this pod needs a named version, and cannot get it; remove the cause, or go back to the program of its image with a ' +
-      'HotUpgrade without spec.artifact: ' + variables.record
+      'this pod needs a named version, and cannot get it; ' + (variables.record.contains('"withoutSpec":true') ?
+      'create its HotUpgrade again, or start the program of its image: remove the annotation hotupgrade.io/data-version from the DaemonSet' :
+      'remove the cause, or go back to the program of its image with a HotUpgrade without spec.artifact') + ': ' + variables.record
 
 ---
 # Source: hotupgrade/templates/admission-watches.yaml

@@ -56,7 +56,21 @@ class Policy:
             v["message"] for v in spec["validations"] if not self._true(v["expression"], request)
         ]
 
+    def shown(self, request: Request) -> list[str]:
+        """Like `refusals`, but with the result of each `messageExpression`."""
+        validations = self.manifest["spec"]["validations"]
+        computed = {
+            v["message"]: v["messageExpression"] for v in validations if "messageExpression" in v
+        }
+        return [
+            self._value(computed[each], request, cel.Type.STRING) if each in computed else each
+            for each in self.refusals(request)
+        ]
+
     def _true(self, expression: str, request: Request) -> bool:
+        return bool(self._value(expression, request, cel.Type.BOOL))
+
+    def _value(self, expression: str, request: Request, kind: Any) -> Any:
         values: dict[str, Any] = {
             "object": request.object,
             "oldObject": request.old,
@@ -69,8 +83,8 @@ class Policy:
             },
         }
         answer = self._environment.compile(self._whole(expression)).eval(data=values)
-        assert answer.type() == cel.Type.BOOL, f"{expression}: {answer.value()}"
-        return bool(answer.value())
+        assert answer.type() == kind, f"{expression}: {answer.value()}"
+        return answer.value()
 
     def _whole(self, expression: str) -> str:
         """With the policy's variables in it. A variable may use those before it."""

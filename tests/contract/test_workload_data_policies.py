@@ -29,7 +29,11 @@ def pod(kind, image="web:1", name="web-0"):
 NAMED = BootConfig(revision="r2", base=Base(image="web:1"))
 
 
-def is_refused(kind, record=None, version=None, by=CONTROLLER, made=None, **metadata):
+def is_refused(*arguments, **more):
+    return bool(refusals(*arguments, **more))
+
+
+def refusals(kind, record=None, version=None, by=CONTROLLER, made=None, **metadata):
     note = data_version.encode(data_version.DataVersion("h", "u", **version or {"stable": NAMED}))
     own = {"name": "web", "uid": "u", "annotations": {data_version.ANNOTATION: note}}
     made = made or pod(kind)
@@ -38,7 +42,7 @@ def is_refused(kind, record=None, version=None, by=CONTROLLER, made=None, **meta
         made = changed(made, annotations={ANNOTATION_INJECTED: text})
     namespace = made["metadata"].get("namespace", "default")
     request = Request(by, namespace, made, None, {"metadata": own | metadata})
-    return bool(policy(f"{kind.lower()}-version").refusals(request))
+    return policy(f"{kind.lower()}-version").shown(request)
 
 
 @pytest.mark.parametrize("kind", KINDS)
@@ -49,6 +53,15 @@ def test_pod_with_a_named_version_needs_a_webhook_that_has_read_the_workload(kin
     assert not is_refused(kind, InjectionRecord(container="web", revision="r2"))
     assert not is_refused(kind, annotations={})
     assert not is_refused(kind, by=OPERATOR)
+
+
+@pytest.mark.parametrize(
+    ("without_spec", "way_out"), [(True, "remove the annotation"), (False, "without spec.artifact")]
+)
+def test_way_out_depends_on_whether_the_hot_upgrade_exists(without_spec, way_out):
+    record = InjectionRecord(refused="its command is not known", without_spec=without_spec)
+    (message,) = refusals("Deployment", record)
+    assert way_out in message
 
 
 def test_adopted_replica_set_is_left_to_the_policy_of_its_deployment():

@@ -69,8 +69,9 @@ spec:
       variables.mayStartItsImage || !variables.record.contains('"refused":"') || variables.record.contains('"notMember":true')
     message: this pod needs a named version, and cannot get it
     messageExpression: >-
-      'this pod needs a named version, and cannot get it; remove the cause, or go back to the program of its image with a ' +
-      'HotUpgrade without spec.artifact: ' + variables.record
+      'this pod needs a named version, and cannot get it; ' + (variables.record.contains('"withoutSpec":true') ?
+      'create its HotUpgrade again, or start the program of its image: remove the annotation hotupgrade.io/data-version from the {{ $kind }}' :
+      'remove the cause, or go back to the program of its image with a HotUpgrade without spec.artifact') + ': ' + variables.record
 ---
 {{ include "hotupgrade.binding" (dict "root" $ "policy" $policy) }}
   paramRef:
