@@ -74,9 +74,11 @@ def boot_config(
         version, artifact = known.version, known.artifact
     elif artifact is not None:
         version = artifact.version
+    # A user who removes the artifact with a new image must not wait for a file that may be gone.
+    is_given_up = spec.artifact is None and not is_rejected(status, latest, generation)
     if (
         artifact is None
-        or not may_apply(base, image, superseded=bool(known and known.superseded))
+        or not may_apply(base, image, superseded=is_given_up or bool(known and known.superseded))
         or _starts_with_its_image(artifact, spec, status)
     ):
         return only_image

@@ -6,6 +6,7 @@ from datetime import datetime
 
 from hotupgrade_api.agent_messages import BootWait
 from hotupgrade_api.artifact import Artifact
+from hotupgrade_api.launcher_status import Base
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.sources import source_id
 from hotupgrade_operator.release.model.actions import (
@@ -15,6 +16,7 @@ from hotupgrade_operator.release.model.actions import (
     RelayFiles,
     StartRollingUpdate,
 )
+from hotupgrade_operator.release.model.bases import may_apply
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import PodObservation
 from hotupgrade_operator.release.model.resolution import CheckingSource
@@ -22,6 +24,7 @@ from hotupgrade_operator.release.model.sources import artifact_of, holders, may_
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.ways import rolling
+from hotupgrade_operator.release.ways.named_version import is_superseded
 
 MOST_HOLDERS = 3  # that one relay tries
 
@@ -62,7 +65,9 @@ def _successor(wanted: Wanted, pod: PodObservation) -> Artifact | None:
     is_settled = not (stored.started.revision or stored.fallback_revision)
     is_stable = is_settled and stored.stable_revision == target.revision
     is_other = program_of(target.revision) != pod.awaited_revision
-    if not (is_other and (is_rolled or is_stable) and target.base_image in ("", pod.first_image)):
+    superseded = is_superseded(stored, target.revision)
+    applies = may_apply(target.base or Base(), pod.first_image, superseded=superseded)
+    if not (is_other and (is_rolled or is_stable) and applies):
         return None
     artifact = artifact_of(stored, target.revision)
     return artifact if artifact and may_use(pod, artifact) else None

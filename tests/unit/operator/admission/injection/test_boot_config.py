@@ -68,6 +68,12 @@ def test_pod_with_another_image_gets_the_version_if_it_may_have_the_same_program
     assert boot.artifact == (OLD if is_offered else None)
 
 
+def test_new_image_needs_no_source_once_the_artifact_is_removed() -> None:
+    removed = msgspec.structs.replace(spec(), artifact=None)
+    found = [boot_config(removed, STATUS, 1, image).artifact for image in ("app:1", "app:2")]
+    assert found == [OLD, None]
+
+
 TOKEN = f"{revision_of(NEW)}.u.2"
 IN_FALLBACK = msgspec.structs.replace(
     STATUS,

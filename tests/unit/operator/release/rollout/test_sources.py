@@ -14,6 +14,7 @@ from hotupgrade_api.artifact import (
     SecretRef,
     Source,
 )
+from hotupgrade_api.launcher_status import Base
 from hotupgrade_api.network_policy import NetworkPolicy
 from hotupgrade_api.revision import revision_of
 from hotupgrade_api.sources import source_id
@@ -221,6 +222,17 @@ def test_failed_source_is_reported_until_a_check_passes(failure, kind, content) 
     assert (found.condition(kind) != content, found.seen.status.sources) == (True, [])
 
 
+def test_source_of_a_superseded_version_is_no_longer_in_doubt() -> None:
+    found = released()
+    found.source_failure = DOWN
+    add_waiting(found)
+    found.reconcile()
+    keep_only(found, "web-0")
+    found.change(found.find("web-0"), revision="image", base=Base(image="app:2"))
+    found.settle()
+    assert (found.condition("Degraded")[0], found.seen.status.sources) == ("False", [])
+
+
 def test_pod_that_the_operator_cannot_reach_is_reported_too() -> None:
     found = released()
     add_waiting(found, answers=False)
@@ -229,11 +241,13 @@ def test_pod_that_the_operator_cannot_reach_is_reported_too() -> None:
     assert "no connection" in found.message("Degraded")
 
 
-def test_pod_whose_file_is_gone_gets_the_next_version_once_that_is_stable() -> None:
+@pytest.mark.parametrize("image", ["app:1", "mirror/app:1"])
+def test_pod_whose_file_is_gone_gets_the_next_version_once_that_is_stable(image: str) -> None:
     found = released()
     for each in found.seen.pods:
-        found.change(each, files=[])
+        found.change(each, files=[], base=Base(image="app:1", sha256="a" * 64))
     add_waiting(found)
+    found.put(replace(found.find("new"), first_image=image))
     found.apply(spec(SECOND))
     assert not of_kind(found, CorrectSource)
     found.wait(600)
