@@ -67,9 +67,11 @@ def _reported(known: HistoryEntry, agents: Sequence[AgentStatus | None]) -> Hist
     program = program_of(known.revision)
     own = [each.base for each in agents if each and program_of(each.revision) == program]
     base = known.base
-    if len(own) == len(agents) and len(set(own)) == 1 and own[0].program:
+    is_common = len(own) == len(agents) and len(set(own)) == 1
+    if is_common and own[0].program and own[0].image != base.image:
         # A user who undoes a later image returns to this name, and `may_apply` must know it then.
-        base = own[0]
+        # Without `sha256`, the pods have had several files, as on nodes of two architectures.
+        base = replace(own[0], sha256=base.sha256 and own[0].sha256)
     elif len(digests := {e.program for e in own if e.program and e.image == base.image}) == 1:
         base = replace(base, program=digests.pop())
     runs_own = program_of(newest.revision) == IMAGE_REVISION

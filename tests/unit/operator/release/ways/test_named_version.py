@@ -150,6 +150,14 @@ def test_patched_image_gets_the_version_again_after_a_failed_image():
     assert without_hot_upgrade(w, "app:1-patched") == GOOD
 
 
+def test_pods_of_one_architecture_do_not_exclude_the_other_later():
+    w = enabled(GOOD)
+    w.change(w.seen.pods[0], base=Base(image="app:1", sha256="b" * 64, program="b" * 64))
+    w.settle()
+    with_image(w, "app:1-patched", PROGRAM, revision_of(GOOD))
+    assert entry(w.seen.status, revision_of(GOOD)).base.sha256 == ""
+
+
 def test_paused_deployment_keeps_the_stable_version_for_new_pods():
     w = enabled(GOOD)
     w.settle()
