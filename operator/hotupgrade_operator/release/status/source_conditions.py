@@ -8,8 +8,9 @@ from hotupgrade_operator.release.model.condition import (
     true,
     unknown,
 )
+from hotupgrade_operator.release.model.origin import is_other_release
 from hotupgrade_operator.release.model.resolution import BadSource, CheckingSource
-from hotupgrade_operator.release.model.revisions import version_name
+from hotupgrade_operator.release.model.revisions import from_history, version_name
 from hotupgrade_operator.release.model.sources import UNVERIFIED, holders
 from hotupgrade_operator.release.model.wanted import Wanted
 
@@ -57,4 +58,8 @@ def _consequence(wanted: Wanted, revision: str) -> str:
         return f"; {count}, and the operator has no connection there yet"
     if any(holders(wanted.pods, each.needs) for each in waits):
         return f"; {count} for the file from a running pod"
-    return f"; {count}, and no running pod can pass on the file: restore it, or correct the URL"
+    text = f"; {count}, and no running pod can pass on the file: restore it, or correct the URL"
+    made_for = from_history(wanted.memory, revision).base_image
+    if any(is_other_release(pod.first_image, made_for) for pod in pods):
+        text += "; to run the program of the new image, remove spec.artifact and delete the pod"
+    return text

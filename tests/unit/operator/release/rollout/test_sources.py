@@ -255,6 +255,16 @@ def test_pod_whose_file_is_gone_gets_the_next_version_once_that_is_stable(image:
     assert [each.artifact for each in of_kind(found, CorrectSource)] == [SECOND]
 
 
+@pytest.mark.parametrize(("image", "is_named"), [("app:1", False), ("app:2", True)])
+def test_last_pod_of_a_new_image_has_a_way_out_without_the_file(image: str, is_named: bool) -> None:
+    found = released()
+    add_waiting(found)
+    found.put(replace(found.find("new"), first_image=image))
+    keep_only(found, "new")
+    found.reconcile()
+    assert ("remove spec.artifact" in found.message("Degraded")) == is_named
+
+
 def test_last_pod_gets_the_corrected_url_after_it_has_checked_it() -> None:
     found = released()
     add_waiting(found)
