@@ -198,6 +198,10 @@ def test_upgrades_go_on_and_no_pod_is_replaced(cluster, images, artifacts, tmp_p
         for app in EVERY:
             _, reason, versions = STATES[app.state]
             apps.until(app, reason, ["v2"] * (app in NAMED) + versions)
+        # 0.4.0 had this version only in the HotUpgrade. The next release creates that again.
+        orphan = App("stable")
+        namespace.kubectl("delete", "hotupgrade", orphan.name)
+        assert apps.add_pods([orphan]) == {orphan.name: "v2"}
         paused = [app for app in EVERY if app.state == "paused"]
         for app in paused:
             namespace.request(app.name, "promote")
