@@ -2045,7 +2045,7 @@ spec:
                           maximum: 68719476736
                           description: A larger file is not fetched. The files in an archive may take as much, too.
                     base:
-                      description: 'What a revision was made for. image: the name of the container''s image. sha256: the digest of the word of the command that the revision replaces, or else of its first word. program: the digest of the image''s file or folder that a named version replaces.'
+                      description: 'What a revision was made for. image: the name of the container''s image. sha256: the digest of the word of the command that the revision replaces, or else of its first word. program: the digest of the image''s file or folder that a named version replaces. A revision has one for each architecture, separated by spaces.'
                       type: object
                       properties:
                         image:
@@ -2056,7 +2056,7 @@ spec:
                           maxLength: 64
                         program:
                           type: string
-                          maxLength: 64
+                          maxLength: 520
                     superseded:
                       type: boolean
                       description: Whether the newest pod has an image with another program than this one has replaced.

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from hotupgrade_api.agent_messages import AgentStatus
 from hotupgrade_api.artifact import IMAGE_REVISION
-from hotupgrade_api.launcher_status import Base
+from hotupgrade_api.launcher_status import MOST_ARCHITECTURES, Base
 from hotupgrade_api.resource_status import HistoryEntry
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.release.model.history import Remembered
@@ -37,7 +37,10 @@ def with_proven_base(target: Target, standings: Standings) -> Target:
     bases = {pod.agent.base for pod, at in standings if at is Standing.DONE and pod.agent}
     if target.artifact is None or target.image or len(bases) != 1:
         return target
-    return dataclasses.replace(target, base=bases.pop())
+    base = bases.pop()
+    # The next pod may be the first on another architecture, where the same image has another file.
+    base = replace(base, sha256="") if target.artifact.platforms else base
+    return dataclasses.replace(target, base=base)
 
 
 def with_reports(seen: Observation, memory: Remembered) -> Remembered:
@@ -67,13 +70,16 @@ def _reported(known: HistoryEntry, agents: Sequence[AgentStatus | None]) -> Hist
     program = program_of(known.revision)
     own = [each.base for each in agents if each and program_of(each.revision) == program]
     base = known.base
-    is_common = len(own) == len(agents) and len(set(own)) == 1
-    if is_common and own[0].program and own[0].image != base.image:
+    names = {each.image if each.program else "" for each in own}
+    if len(own) == len(agents) and len(names) == 1 and not names & {"", base.image}:
         # A user who undoes a later image returns to this name, and `may_apply` must know it then.
         # Without `sha256`, the pods have had several files, as on nodes of two architectures.
-        base = replace(own[0], sha256=base.sha256 and own[0].sha256)
-    elif len(digests := {e.program for e in own if e.program and e.image == base.image}) == 1:
-        base = replace(base, program=digests.pop())
+        is_one_file = base.sha256 and len(set(own)) == 1
+        base = replace(base, image=own[0].image, sha256=own[0].sha256 if is_one_file else "")
+    # An architecture may have no pod for a while, so its digest stays.
+    reported = sorted({each.program for each in own if each.image == base.image})
+    programs = [*dict.fromkeys(filter(None, (*base.program.split(), *reported)))]
+    base = replace(base, program=" ".join(programs[:MOST_ARCHITECTURES]))
     runs_own = program_of(newest.revision) == IMAGE_REVISION
     is_other = newest.base.is_other_image(base)
     # A later named version may run on the other image. That does not bring this one back.

@@ -2,6 +2,7 @@ package program
 
 import (
 	"path/filepath"
+	"strings"
 	"sync"
 
 	"hotupgrade.io/launcher/internal/image/artifact"
@@ -93,7 +94,7 @@ func (c *Container) IdentifyProgram(replaces string, madeFor protocol.Base) {
 		return
 	case replaces == "" || replaces == commandWord(c.Own.Argv, replaces):
 		base.Program = base.SHA256
-	case madeFor.Program != "" && madeFor.Image == base.Image && madeFor.SHA256 == base.SHA256:
+	case len(strings.Fields(madeFor.Program)) == 1 && madeFor.Image == base.Image && madeFor.SHA256 == base.SHA256:
 		base.Program = madeFor.Program
 	default:
 		base.Program = programDigest(replaces)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"hotupgrade.io/launcher/internal/protocol"
 )
@@ -44,7 +46,7 @@ func ReadCurrent(store string) (*protocol.RevisionRecord, error) {
 // mirrored or patched. Base.has_program_of in the package api is the same rule.
 func Supersedes(here protocol.Base, r protocol.RevisionRecord) string {
 	switch {
-	case here.Program != "" && (here.Program == r.Base.Program || here.Program == r.Base.SHA256):
+	case here.Program != "" && (slices.Contains(strings.Fields(r.Base.Program), here.Program) || here.Program == r.Base.SHA256):
 		return ""
 	case r.Base.Image != "" && r.Base.Image != here.Image:
 		return fmt.Sprintf("revision %s holds for the image %s; this container runs %s", r.Revision, r.Base.Image, here.Image)

@@ -46,8 +46,8 @@ func TestReadCurrentReturnsNilForCommittedImage(t *testing.T) {
 }
 
 func TestAnotherImageKeepsARevisionOnlyWithTheSameProgram(t *testing.T) {
-	record := protocol.RevisionRecord{Revision: "r", Base: protocol.Base{Image: "app:1", SHA256: "python", Program: "aa"}}
-	for program, applies := range map[string]bool{"aa": true, "bb": false, "": false} {
+	record := protocol.RevisionRecord{Revision: "r", Base: protocol.Base{Image: "app:1", SHA256: "python", Program: "aa cc"}}
+	for program, applies := range map[string]bool{"aa": true, "cc": true, "bb": false, "": false} {
 		here := protocol.Base{Image: "app:2", SHA256: "python", Program: program}
 		if why := Supersedes(here, record); (why == "") != applies {
 			t.Errorf("program %q: %q", program, why)

@@ -5,7 +5,7 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from hotupgrade_api.artifact import ArtifactRequires
+from hotupgrade_api.artifact import Artifact, ArtifactRequires, PlatformArtifact
 from hotupgrade_api.launcher_status import Base
 from hotupgrade_api.revision import revision_of
 from hotupgrade_api.spec import NewPods, OnFetchFailure, WorkloadRef
@@ -167,3 +167,29 @@ def test_paused_deployment_keeps_the_stable_version_for_new_pods():
     w.settle()
     w.replace_pod(w.seen.pods[0])
     assert w.revisions() == {revision_of(GOOD)}
+
+
+def test_pinned_image_keeps_the_version_on_each_architecture():
+    w, files = enabled(GOOD), [PROGRAM, "c" * 64] * 2
+    for image in ("app:1", f"app:1@sha256:{'1' * 64}"):
+        for each, file in zip(w.seen.pods, files, strict=True):
+            w.change(each, base=Base(image=image, sha256=file, program=file))
+        w.settle()
+        assert (w.condition("Ready"), w.condition("Superseded")[0]) == (
+            ("True", "Upgraded"),
+            "False",
+        )
+    made_for = w.seen.workload.data_version.stable.base
+    assert [Base(program=each * 64).has_program_of(made_for) for each in "abc"] == [
+        True,
+        False,
+        True,
+    ]
+
+
+def test_first_pod_of_another_architecture_keeps_a_version_that_has_a_file_for_it():
+    other = PlatformArtifact(source=GOOD.source, sha256="9" * 64)
+    artifact = Artifact(platforms={"linux/arm64": other})
+    w = enabled(artifact)
+    w.settle()
+    assert w.seen.workload.data_version.stable.base == Base(image="app:1", program=PROGRAM)
