@@ -593,6 +593,15 @@ FOUND = (
         "DaemonSet 1 stateless Path named url fallback: good; broken failed +0 undo",
     ),
     found(
+        "success-beside-a-pod-of-the-image-before",
+        "StatefulSet 3 stateless Path named url fallback: good; good set +0.3 other-image / 6663",
+    ),
+    found(
+        "hot-upgrade-that-is-restored-in-its-fallback-rolls-again",
+        "Deployment 2 stateless Path quota named url fallback: good stopping +0.6 restore"
+        " +4 mirror-image +0.3 scale-up / 8431 kill-before-write 29 kill-before-write 12",
+    ),
+    found(
         "stale-digest",
         "Deployment 1 stateless Path named url: good done +0 stale-digest +0 scale-up",
     ),

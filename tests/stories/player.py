@@ -301,7 +301,9 @@ class Player:
         every = (each["metadata"] for each in self.site.list("replicaset"))
         oldest = min(every, key=lambda each: each["creationTimestamp"], default=found)
         notes = dict.fromkeys(found.get("annotations", ())) | oldest.get("annotations", {})
-        self._edit(notes={k: v for k, v in notes.items() if not k.startswith(OF_CONTROLLER)})
+        notes = {key: text for key, text in notes.items() if not key.startswith(OF_CONTROLLER)}
+        # It is refused while no operator answers, so the person tries again.
+        self._until("the undo", lambda: not self.attempt(partial(self._edit, notes=notes)))
 
     def _edit(self, *more: str, notes: Object | None = None) -> None:
         """more: further variables. notes: a patch for the workload's annotations."""

@@ -19,7 +19,6 @@ from hotupgrade_operator.objects.records.revision_labels import REVISION_HASH
 from hotupgrade_operator.objects.template_image import image_of
 from tests.e2e import neighbours
 from tests.simulation.kubernetes import operator_policies
-from tests.worlds.velero import RESTORE_WEBHOOK
 
 OPERATOR, USER, KUBELET, CONTROLLER = "operator", "user", "kubelet", "controller"
 WORKLOADS = ("deployments", "statefulsets", "daemonsets")
@@ -183,7 +182,7 @@ class Admission:
         except TimeoutError:
             raw = None
         if raw is None and required:
-            raise Refusal(500, f'failed calling webhook "{RESTORE_WEBHOOK}"')
+            raise Refusal(500, f'failed calling webhook "{path[1:]}.hotupgrade.io"')
         if raw is None:
             return after
         answer = msgspec.json.decode(raw)["response"]

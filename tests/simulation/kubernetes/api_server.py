@@ -76,6 +76,8 @@ class ApiServer(ObjectStore):
             body["status"] = {"phase": "Pending"}
         if self.get(plural, namespace, meta["name"]):
             raise Refusal(409, f'{plural} "{meta["name"]}" already exists')
+        if plural == "hotupgrades":  # the token of a rolling update has only its first part
+            meta["uid"] = f"{self.version:08x}-0000-4000-8000-000000000000"
         if plural == "daemonsets":
             meta["annotations"] = {TEMPLATE_GENERATION: "1"} | meta.get("annotations", {})
         if dry_run:

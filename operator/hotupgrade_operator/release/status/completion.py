@@ -43,6 +43,8 @@ def is_complete(wanted: Wanted, after: HotUpgradeStatus, plan: Plan, now: dateti
         return False
     if _awaits_replica(wanted, after) or _old_pod_starts(wanted, plan, now):
         return False
+    if _old_image_stays(wanted, plan):
+        return False
     if plan.goal is Goal.ROLL_BACK and _own_rollout_goes_on(wanted):
         return False
     if not plan.standings:
@@ -225,6 +227,14 @@ def _own_rollout_goes_on(wanted: Wanted) -> bool:
     workload, last = wanted.seen.workload, wanted.memory.rollout
     is_own = bool(last.token) and workload.token == last.token and not last.ended
     return is_own and workload.rolling and not wanted.release.holds_rollout
+
+
+def _old_image_stays(wanted: Wanted, plan: Plan) -> bool:
+    """A version that came with its image does not apply to the pods of the one before. Unlike those
+    of a newer image, they run an older program until the workload has replaced them."""
+    others = (pod.agent for pod, at in plan.standings if at is Standing.SUPERSEDED and pod.agent)
+    lacks = wanted.seen.workload.lacks_image
+    return wanted.rolls_out_image and any(lacks(agent.base.image) for agent in others)
 
 
 def _left_behind(wanted: Wanted) -> int:
