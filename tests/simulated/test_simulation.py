@@ -19,7 +19,8 @@ from tests.simulation.play import simulate
 from tests.simulation.search import judged, shrunk
 from tests.simulation.timing import Timing
 from tests.stories.judge import Rule, Verdict
-from tests.stories.story import Mishap, Story
+from tests.stories.player import Player
+from tests.stories.story import Event, Mishap, Story
 
 ROOT = Path(__file__).parents[2]
 SMALL = Story.parse("Deployment 1 stateless Path: good")
@@ -126,12 +127,18 @@ def test_old_pod_that_a_daemon_set_deletes_after_a_restart_of_the_kubelet_is_not
     assert not simulate(story).played.faults
 
 
+class RestartsKubeletInLastCheck(Player):
+    def _last_check(self):
+        self._cause(Event.KILL_KUBELET)
+        self._until("the pod is unready", lambda: None in self.site.answers())
+        return super()._last_check()
+
+
 def test_pod_that_a_restarted_kubelet_reports_as_unready_in_the_last_check_is_waited_for():
     """The version was rolled back before, so the pods seemed to have their final state."""
-    releases = "good stopping +0.6 edit; fails-once done +0 kill-kubelet"
-    text = f"Deployment 2 stateless Image repositories: {releases} / 41"
-    played = simulate(Story.parse(text)).played
-    assert "exit status 1 with [None, v2 with edit 1]" in played.log
+    story = Story.parse("Deployment 1 stateless Image: fails-once")
+    played = simulate(story, player_class=RestartsKubeletInLastCheck).played
+    assert "exit status 1 with [None]" in played.log
     assert not played.faults
 
 
