@@ -283,7 +283,8 @@ async def test_stateful_set_gets_no_second_process_until_the_user_allows_it(plug
         ) * 2
 
 
-async def test_scope_is_path_if_the_operator_refuses_the_chosen_one(operated, images):
+async def test_scope_is_path_if_the_chart_does_not_allow_the_chosen_one(operated, front, images):
+    front.warning = NO_SCOPE_IMAGE  # as the chart's policy
     hook = {"preStop": {"exec": {"command": ["/drain"]}}}
     await deploy(operated, app(images.open, lifecycle=hook))
     done = await operated.run("enable", "deploy/shop", "--overlap=Never")
@@ -311,7 +312,8 @@ async def test_lint_says_what_releases_of_a_chart_without_a_hot_upgrade_would_do
 
 
 @pytest.mark.parametrize(("typed", "overlap"), [(b"maybe\nNo\n", "Never"), (b"y\n", None)])
-async def test_person_at_a_terminal_is_asked_about_two_copies(operated, typed, overlap):
+async def test_person_at_a_terminal_is_asked_about_two_copies(operated, front, typed, overlap):
+    front.warning = NO_SCOPE_IMAGE  # as the chart's policy
     await deploy(operated, SIDECAR)
     ours, theirs = os.openpty()
     os.write(ours, typed)
@@ -356,13 +358,14 @@ async def test_user_without_the_right_gets_a_policy_that_opens_the_port(plugin, 
     assert "NetworkPolicy" not in (await plugin.run(*DRY[:3])).output
 
 
-async def test_existing_hot_upgrade_gets_the_settings_for_a_stop_that_it_lacks(operated):
+async def test_existing_hot_upgrade_gets_the_settings_for_a_stop_that_it_lacks(operated, front):
+    front.warning = NO_SCOPE_IMAGE  # as the chart's policy
     await deploy(operated, SIDECAR)
     assert (await operated.run("enable", "deploy/shop", "--rollback-window=30")).code == 0
     done = await operated.run("enable", "deploy/shop", "--overlap=Never")
     assert done.code == 0, done.error
     assert "spec.handoff.shortenGap is true" in done.output
-    assert "Only new pods get a twin" not in done.output  # this operator refuses scope Image
+    assert "Only new pods get a twin" not in done.output  # the chart does not allow scope Image
     spec = operated.server.get("hotupgrades", "shop", "shop")["spec"]
     assert (spec["handoff"]["shortenGap"], spec["handoff"]["rollbackWindowSeconds"]) == (True, 30)
     assert spec["artifact"] == {"source": {"oci": {}}}

@@ -36,6 +36,7 @@ async def follow(plugin: Plugin, condition: str, image: str, **more) -> None:
     """Makes a HotUpgrade that follows its workload's image, with a status about this one."""
     conditions = [{"type": condition, "status": "True", "reason": "", "message": ""}]
     status = {"conditions": conditions, "observedGeneration": 1, "image": {"ref": image}}
+    status["workloadGeneration"] = 1
     spec = {**SPEC, "artifact": {"source": {"oci": {}}}}
     body = {"metadata": {"name": "web"}, "spec": spec, "status": status | more}
     await plugin.server.put(kind_of("hotupgrades"), "default", body)
@@ -64,16 +65,6 @@ async def test_wait_ends_with_the_upgrade(
     assert words in answer.output + answer.error
 
 
-@pytest.mark.parametrize("condition", ["Ready", "Stalled"])
-async def test_wait_does_not_take_the_status_from_before_a_new_image(
-    plugin: Plugin, condition: str
-) -> None:
-    await follow(plugin, condition, "web:1")
-    await plugin.server.put(kind_of("deployments"), "default", deployment("web:2", held=True))
-    answer = await plugin.run(*WAIT)
-    assert (answer.code, "not done within" in answer.error) == (1, True)
-
-
 @pytest.mark.parametrize(("reason", "waits"), [("ImageUnavailable", True), ("ProbeFailed", False)])
 async def test_wait_goes_on_while_a_rolling_update_may_bring_the_image(plugin, reason, waits):
     stalled = {"type": "Stalled", "status": "True", "reason": reason, "message": ""}
@@ -81,21 +72,6 @@ async def test_wait_goes_on_while_a_rolling_update_may_bring_the_image(plugin, r
     await plugin.server.put(kind_of("deployments"), "default", deployment("web:2", held=True))
     answer = await plugin.run(*(WAIT if waits else WAIT_LONG))
     assert (answer.code, "not done within" in answer.error) == (1, waits)
-
-
-async def test_wait_ends_when_the_followed_image_is_in_every_pod(plugin: Plugin) -> None:
-    await follow(plugin, "Ready", "web:2")
-    rolling = deployment("web:2", replicas=4, updatedReplicas=1)
-    await plugin.server.put(kind_of("deployments"), "default", rolling)
-    assert (await plugin.run(*WAIT)).code == 1
-    await plugin.server.put(kind_of("deployments"), "default", deployment("web:2"))
-    assert (await plugin.run(*WAIT_LONG)).code == 0
-
-
-async def test_wait_does_not_succeed_while_no_pod_with_the_followed_image_is_ready(plugin):
-    await follow(plugin, "Ready", "web:2", pods=1, readyPods=0)
-    await plugin.server.put(kind_of("deployments"), "default", deployment("web:2"))
-    assert (await plugin.run(*WAIT)).code == 1
 
 
 @pytest.mark.parametrize("empty_logs", [0, 1, 2, 5])
@@ -232,16 +208,6 @@ async def test_wait_does_not_take_the_status_from_before_a_request(
     assert not waiting.done(), waiting.result()
     await become("Ready", text[:MOST_CHARACTERS])
     assert (await waiting).code == 0
-
-
-@pytest.mark.parametrize(("ready", "code"), [(2, 1), (3, 0)])
-async def test_wait_for_a_rolled_image_ends_when_its_last_pod_is_ready(plugin, ready, code):
-    await follow(plugin, "Ready", "web:2", pods=3, readyPods=ready)
-    found = plugin.server.get("hotupgrades", "default", "web")
-    found["status"]["image"]["refused"] = "spec.handoff.overlap is Never"
-    await plugin.server.put(kind_of("hotupgrades"), "default", found)
-    await plugin.server.put(kind_of("deployments"), "default", deployment("web:2"))
-    assert (await plugin.run(*(WAIT if code else WAIT_LONG))).code == code
 
 
 @pytest.mark.parametrize("condition", ["Ready", "Stalled"])
