@@ -602,6 +602,11 @@ FOUND = (
         " +4 mirror-image +0.3 scale-up / 8431 kill-before-write 29 kill-before-write 12",
     ),
     found(
+        "new-hot-upgrade-forgets-the-data-of-an-absent-pod",
+        "StatefulSet 3 database Path quota named fallback: fails-once starting +1 delete-hotupgrade"
+        " +4 reboot +1 scale-to-zero / 8353 false-error 35 kill-before-write 20",
+    ),
+    found(
         "stale-digest",
         "Deployment 1 stateless Path named url: good done +0 stale-digest +0 scale-up",
     ),

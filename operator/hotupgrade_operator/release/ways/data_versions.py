@@ -164,7 +164,8 @@ class DataVersions:
         if is_paused(self.wanted, self.memory):
             return set()
         has_other = (pod for pod in self.wanted.pods if pod.committed_revision != target.revision)
-        return {p.name for p in has_other if p.keeps_crashing and p.name in self.started.pods}
+        crashing = {p.name for p in has_other if p.keeps_crashing and self.started.includes(p.name)}
+        return crashing if self.wanted.delivery.rules.is_ordered else set()
 
     def _pods_that_start(self, target: Target) -> set[str]:
         return {pod.name for pod in self.wanted.pods if self._starts_by_itself(pod, target)}
@@ -249,9 +250,11 @@ class DataVersions:
         return self._recording(started)
 
     def _named(self, names: set[str]) -> list[str]:
-        """Only the pods of a StatefulSet have data of their own."""
+        """Only the pods of a StatefulSet have data of their own. A record for all of them stays so:
+        it is that of a rolling update whose status was lost, and any pod may have had it."""
+        is_for_all = self.started.revision and not self.started.pods
         is_ordered = self.wanted.delivery.rules.is_ordered
-        return sorted(names.union(self.started.pods)) if is_ordered else []
+        return sorted(names.union(self.started.pods)) if is_ordered and not is_for_all else []
 
     def _recording(self, started: StartedVersion) -> Self:
         if started == self.started:
