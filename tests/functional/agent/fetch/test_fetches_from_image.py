@@ -93,6 +93,8 @@ def test_old_versions_make_room_before_the_container_copies(tmp_path: Path) -> N
             assert take(pod.store, go_server(version)) == 0
             progress = pod.finished(f"u-{version}")
             assert progress["state"] == "committed", progress
+            # A process that drains keeps its file.
+            until("the old process ends", lambda: len(pod.launcher.pids()) == 1)
 
 
 def test_program_is_not_started_without_the_libraries_of_its_image(

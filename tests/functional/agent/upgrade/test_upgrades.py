@@ -43,6 +43,7 @@ def test_image_that_superseded_a_revision_can_be_committed(
     assert pod.finished("u-r2")["state"] == "committed"
     pod.launcher.__exit__()
     pod.launcher.env = {**(pod.launcher.env or {}), "HOTUPGRADE_IMAGE": "app:2"}
+    pod.launcher.command = [str(go_server("v3")), *pod.launcher.command[1:]]
     pod.launcher.__enter__()
     before = until(
         "the launcher says so", lambda: s if (s := pod.status()).get("superseded") else 0
