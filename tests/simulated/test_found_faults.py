@@ -635,6 +635,15 @@ FOUND = (
         "Deployment 1 database Path named url: good done +0 source-moves +0 evict",
     ),
     found(
+        "corrected-url-after-a-reboot",
+        "DaemonSet 1 stateless Path named url: good done +0 source-moves +0.3 restore"
+        " +4 reboot / 9788",
+    ),
+    found(
+        "patched-image-in-a-fallback",
+        "StatefulSet 2 database Path named fallback: good stopping +4 patch-image / 4100",
+    ),
+    found(
         "variable-after-its-version",
         "Deployment 2 stateless Path named url: unconfigured set +1 configure",
     ),

@@ -62,6 +62,12 @@ def fetch_failure(statuses: Iterable[InitStatus]) -> FetchFailure | None:
     return FetchFailure(reason=FailureReason(found[1]), message=found[2]) if found else None
 
 
+def boot_may_wait(statuses: Iterable[InitStatus]) -> bool:
+    """Returns whether boot has failed before. The last end need not name its fetch: a restart of
+    the node may have killed a run that was waiting."""
+    return any(_problem(each) for each in statuses if each.name == BOOT_CONTAINER)
+
+
 def boot_gives_up(statuses: Iterable[InitStatus]) -> bool:
     """A boot that can wait for the operator ends only once. That of 0.4.0 ends after each try."""
     return any(each.name == BOOT_CONTAINER and each.restart_count > 1 for each in statuses)

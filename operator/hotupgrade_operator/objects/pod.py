@@ -19,6 +19,7 @@ from hotupgrade_operator.objects.boot_problem import (
     InitStatus,
     agent_problem,
     awaits_replacement,
+    boot_may_wait,
     boot_problem,
     fetch_failure,
     init_problem,
@@ -171,6 +172,10 @@ class Pod(ObjectName, frozen=True, gc=False):
     @property
     def boot_failure(self) -> FetchFailure | None:
         return None if self.started else fetch_failure(self.status.init_container_statuses)
+
+    @property
+    def boot_may_wait(self) -> bool:
+        return not self.started and boot_may_wait(self.status.init_container_statuses)
 
     @property
     def late_proxy_started_at(self) -> str:

@@ -79,7 +79,7 @@ class PodObserver:
         called = []
         for each in self._pods.values():
             seen = each.without_agent
-            if _has_agent_to_call(seen) or (seen.boot_failure and seen.ip and seen.is_live):
+            if _has_agent_to_call(seen) or (each.pod.boot_may_wait and seen.ip and seen.is_live):
                 called.append(each.pod)
                 resized = seen.enlargement or seen.resizing
                 if resized and not self.agents.watcher.watches(seen.uid):

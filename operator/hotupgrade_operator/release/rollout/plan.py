@@ -142,6 +142,10 @@ def _proven(
     memory, standings = so_far.memory, so_far.standings
     if goal in AFTER_REJECTION or fallback or misses_pods(wanted, memory):
         return None
+    # The image may have changed during a fallback. Its older pods are still to be replaced.
+    is_rolling = memory.fallback_revision and wanted.seen.workload.rolling
+    if is_rolling and any(where is Standing.SUPERSEDED for _, where in standings):
+        return None
     return with_proven_base(so_far.target, standings) if is_stable(memory, standings) else None
 
 
