@@ -8,7 +8,7 @@ from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.launcher_status import Base
 from hotupgrade_api.resource import ANNOTATION_INJECTED, ANNOTATION_ROLLED, LABEL_NAME
 from hotupgrade_operator.objects.records import data_version
-from hotupgrade_operator.objects.records.hold import ANNOTATION_GUARDED
+from hotupgrade_operator.objects.records.hold import ANNOTATION_GUARDED, ANNOTATION_STATE
 from tests.admission import Request
 from tests.contract.rendered_chart import OPERATOR, policy
 from tests.worlds.held_workloads import changed, deployment, replica_set, template
@@ -160,3 +160,25 @@ def test_stateful_set_keeps_its_running_pods(workload, old, by, refused):
 def test_deployment_only_scales(workload, image, before, after, refused):
     old = None if before is None else replica_set("b", image, before)
     assert refuses("Deployment", workload, replica_set("b", image, after), old) == refused
+
+
+@pytest.mark.parametrize(
+    ("image", "status", "has_begun", "refused"),
+    [
+        ("web:1", {"replicas": 3, "updatedReplicas": 3}, True, True),
+        ("web:1", {"currentNumberScheduled": 3, "updatedNumberScheduled": 3}, True, True),
+        ("web:1", {"replicas": 3, "updatedReplicas": 3, "observedGeneration": 2}, True, False),
+        ("web:1", {"replicas": 3, "updatedReplicas": 3}, False, False),
+        ("web:1", {"replicas": 3}, True, False),
+        ("web:1", {"currentNumberScheduled": 3}, True, False),
+        ("web:2", {"replicas": 3, "updatedReplicas": 3}, True, False),
+        ("web:3", {"replicas": 3, "updatedReplicas": 3}, True, False),
+    ],
+)
+def test_undo_of_a_hot_upgrade_does_not_end_without_the_webhook(image, status, has_begun, refused):
+    old = changed(rolled_back(image, guarded=False), generation=3)
+    notes = {k: v for k, v in old["metadata"]["annotations"].items() if k != ANNOTATION_STATE}
+    old["metadata"]["annotations"] = notes | ({ANNOTATION_STATE: "Upgrading"} if has_begun else {})
+    old["status"] = {"observedGeneration": 2}
+    new = {**old, "status": {"observedGeneration": 3} | status}
+    assert bool(policy("-undo").refusals(Request(CONTROLLER, "default", new, old))) == refused

@@ -125,6 +125,28 @@ def test_a_rejected_image_stays_held_without_the_operator_until_its_label_is_rem
     assert namespace.condition("web", "Ready").status == "False"
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("kind", ["Deployment", "StatefulSet", "DaemonSet"])
+def test_undo_without_the_operator_ends_only_when_the_pods_are_back(
+    kind, namespace, operator, images
+):
+    good, undone = images.push("follow-1", "v2"), images.push("follow-2", "v4")
+    resource, workload = objects(good, kind)
+    resource["spec"]["strategy"]["steps"] = [{"setWeight": 100}, {"pause": {}}]
+    namespace.apply(pull_secret(), resource, workload)
+    rolled_out(namespace, kind)
+    namespace.until_condition("web", "Ready", "Upgraded")
+    name = f"{kind.lower()}/web"
+    namespace.kubectl("set", "image", name, f"web={undone}")
+    namespace.until("the new image serves", lambda: versions(namespace) == {"v4"})
+    with stopped_operator(operator, namespace):
+        namespace.kubectl("set", "image", name, f"web={good}")
+        status = run(namespace, "kubectl", "rollout", "status", name, "--timeout=5s")
+        assert ("timed out" in status.stderr, versions(namespace)) == (True, {"v4"}), status
+    rolled_out(namespace, kind)
+    assert versions(namespace) == {"v2"}
+
+
 def is_refused_by_policy(namespace, image):
     """Tries what the controller does in each of its passes."""
     found = namespace.cluster.list("replicaset", namespace.name, "app=web")

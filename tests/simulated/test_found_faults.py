@@ -644,6 +644,11 @@ FOUND = (
         "StatefulSet 2 database Path named fallback: good stopping +4 patch-image / 4100",
     ),
     found(
+        "undo-without-an-operator",
+        "DaemonSet 1 stateless Image: good starting +0.3 kill-operator +0 undo"
+        " +0.3 delete-hotupgrade / 22",
+    ),
+    found(
         "variable-after-its-version",
         "Deployment 2 stateless Path named url: unconfigured set +1 configure",
     ),

@@ -14,8 +14,13 @@ from hotupgrade_operator.admission.holds.held_controllers import may_delete
 from hotupgrade_operator.admission.restored_replica_set import LABEL_RESTORED
 from hotupgrade_operator.objects.kube.resource import annotations_of
 from hotupgrade_operator.objects.records import data_version
-from hotupgrade_operator.objects.records.hold import read_hold
-from hotupgrade_operator.objects.records.revision_labels import REVISION_HASH
+from hotupgrade_operator.objects.records.hold import (
+    ANNOTATION_HOLD,
+    ANNOTATION_STATE,
+    HoldRecord,
+    read_hold,
+)
+from hotupgrade_operator.objects.records.revision_labels import REVISION_HASH, has_old_pods
 from hotupgrade_operator.objects.template_image import image_of
 from tests.e2e import neighbours
 from tests.simulation.kubernetes import operator_policies
@@ -69,6 +74,8 @@ class Admission:
             self._check_rejected(write, before, after)
             if write.plural == "replicasets" and after:
                 self._check_hold(write.namespace, before, after)
+        if write.plural in WORKLOADS and write.part == "status" and _ends_undo(before, after):
+            raise Refusal(422, "pods may still run the undone image")
         if write.user == OPERATOR and before:
             self._check_operator(write, before, after)
         if self.guards_revisions and write.user == OPERATOR and _changes_revision(before, after):
@@ -214,6 +221,16 @@ def _may_start_its_image(pod, record):
         or (record.superseded and not images & {each.base.image for each in versions})
         or (record.stable is None and record.token not in ("", token))
     )
+
+
+def _ends_undo(before, after):
+    notes, generation = annotations_of(after), after["metadata"]["generation"]
+    if not {ANNOTATION_HOLD, ANNOTATION_STATE} <= notes.keys() or has_old_pods(after):
+        return False
+    hold = msgspec.json.decode(notes[ANNOTATION_HOLD], type=HoldRecord)
+    was, now = (each.get("status", {}).get("observedGeneration", 0) for each in (before, after))
+    is_undone = image_of(after["spec"]["template"], hold.container) == hold.good_image != hold.image
+    return is_undone and was < generation <= now and LABEL_HELD in after["metadata"]["labels"]
 
 
 def _changes_record(before, after):
