@@ -649,6 +649,10 @@ FOUND = (
         " +0.3 delete-hotupgrade / 22",
     ),
     found(
+        "status-names-the-broken-pod-of-a-fallback",
+        "StatefulSet 1 stateless Path named fallback: good; broken failed +2 undo / 1232",
+    ),
+    found(
         "variable-after-its-version",
         "Deployment 2 stateless Path named url: unconfigured set +1 configure",
     ),

@@ -393,6 +393,9 @@ class Player:
         name, said = pod["metadata"]["name"], ready_message(self.site)
         if f"{name}: it was created with" in said or f"{name} crashes with an earlier" in said:
             return True
+        # After a fallback, the template is the same for the broken and for the last good version.
+        if Trait.FALLBACK in self._shape.traits and f"{name} does not run the version" in said:
+            return "delete the pod" in said
         started = status_of(self.site).get("started", {}).get("revision", "")
         own = record_of(pod).revision
         return own != IMAGE_REVISION and started not in ("", own, Pod.of(pod).revision)
