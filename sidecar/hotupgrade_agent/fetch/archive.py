@@ -111,7 +111,7 @@ def reading(archive: Path, cannot: str) -> Iterator[BufferedReader]:
 def entries(source: Forward) -> Iterator[tuple[tarfile.TarFile, tarfile.TarInfo]]:
     """An entry's content can be read only before the next entry."""
     count = 0
-    with tarfile.TarFile(fileobj=source) as tar:  # type: ignore[arg-type]
+    with tarfile.TarFile(fileobj=source) as tar:  # type: ignore[arg-type]  # it only reads
         while (entry := tar.next()) is not None:
             tar.members.clear()  # type: ignore[attr-defined]  # tarfile keeps them all
             count += 1

@@ -36,9 +36,9 @@ async def check_signature(
     store: Store,
     retries: RetryPolicy,
     *,
-    anew: bool = False,
+    refetch: bool = False,
 ) -> None:
-    """sha256: of the file. anew: a stored signature does not count. Raises Failed and OSError."""
+    """sha256: of the file. refetch: ignore a stored signature. Raises Failed and OSError."""
     if artifact.signature is None:
         return
     key, secret = artifact.signature.cosign.key, artifact.secret_ref
@@ -55,7 +55,7 @@ async def check_signature(
         problem = await asyncio.to_thread(cosign.problem_of, check)
         return problem and f"{shown}, key {key}: {problem}"
 
-    kept = None if anew else store.signature(sha256)
+    kept = None if refetch else store.signature(sha256)
     if kept and not await problem_of(kept, "the stored signature"):
         return
     where, raw = await _signature_file(location, store, retries)

@@ -28,7 +28,7 @@ async def check_source(artifact: Artifact, store: Store, outbound: Outbound) -> 
                 from hotupgrade_agent.fetch.signature import check_signature  # noqa: PLC0415
 
                 await check_signature(
-                    artifact, location, file.sha256, store, CHECK_RETRIES, anew=True
+                    artifact, location, file.sha256, store, CHECK_RETRIES, refetch=True
                 )
         except OSError as error:
             why = f"cannot check {location.shown}: {error}"
