@@ -53,6 +53,7 @@ def why_refused(  # noqa: PLR0913
     scope = followed_scope(spec.artifact)
     decided = delivery(Facts.of_reconcile(seen, resolved, scope, causes.NO_CAUSE, ""))
     release = Release.LEFT_TO_WORKLOAD if scope else Release.NAMED
-    memory = seen.memory
-    wanted = Wanted(seen, release, resolved, memory, target, found, decided, decided, scope=scope)
+    wanted = Wanted(
+        seen, now, release, resolved, seen.memory, target, found, decided, decided, scope=scope
+    )
     return handle(wanted, now)[1].refused

@@ -1,4 +1,4 @@
-"""The core: pure functions that decide a release. They do no IO, and time is an argument.
+"""The core: pure functions that decide a release. They do no IO, and read no clock.
 
 # Layers
 

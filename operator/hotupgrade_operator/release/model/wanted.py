@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from datetime import datetime
 from enum import Enum, auto
 from functools import cached_property
 from types import MappingProxyType
@@ -173,6 +174,7 @@ class Wanted:
     """What one reconcile wants. Functions take it as `wanted`."""
 
     seen: Observation
+    now: datetime  # when that was observed. A whole reconcile decides with this time
     release: Release
     # In force: with the metrics of its templates, and its image's digest. Until the present spec is
     # accepted, this is the last accepted one.

@@ -113,6 +113,7 @@ def _find(seen: Observation, now: datetime, unchecked: Resolution | None = None)
     name = named.artifact.version if doubts.resolution and named.artifact else name
     return Wanted(
         seen=seen,
+        now=now,
         release=release,
         spec=spec,
         memory=memory,
