@@ -17,6 +17,7 @@ from hotupgrade_api.resource_status import (
     PreflightLevel,
     RememberedStatus,
 )
+from hotupgrade_api.revision import program_of
 from hotupgrade_api.upgrade_record import Method, Result, UpgradeRecord
 from hotupgrade_operator.release.model.causes import Why
 from hotupgrade_operator.release.model.condition import ConditionType, PreflightCheck, Reason
@@ -83,6 +84,15 @@ class Memory(RememberedStatus, frozen=True, kw_only=True):
             expects_rolling=status.delivery.way == DeliveryWay.ROLLING,
             last_workload_generation=status.workload_generation,
         )
+
+    @property
+    def is_updating(self) -> bool:
+        """Returns whether an upgrade has begun, and its revision is not the stable one."""
+        return self.update_revision not in ("", self.stable_revision)
+
+    def has_stable_program(self, revision: str) -> bool:
+        """Returns whether the revision is the stable one, or differs only by a restart."""
+        return program_of(revision) == program_of(self.stable_revision)
 
     def written_to(self, status: HotUpgradeStatus) -> HotUpgradeStatus:
         """Returns the status with the remembered fields of this memory. Its report stays."""

@@ -19,7 +19,7 @@ from hotupgrade_api.image_copy import copy_name
 from hotupgrade_api.image_status import ImageConfig
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.launcher_status import LauncherStatus
-from hotupgrade_api.pod_state import PodState
+from hotupgrade_api.pod_state import FINAL, PodState
 from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_api.resource_status import DefaultsStatus, HotUpgradeStatus
 from hotupgrade_api.spec import HotUpgradeSpec, WorkloadRef
@@ -183,6 +183,35 @@ class PodObservation(msgspec.Struct, frozen=True):
         return self.agent.progress if self.agent else None
 
     @property
+    def state(self) -> PodState | None:
+        """Returns that of its last upgrade."""
+        return self.agent.progress.state if self.agent and self.agent.progress else None
+
+    def upgrade_in(self, *states: PodState) -> Progress | None:
+        """Returns its last upgrade, if that has one of these states."""
+        return self.progress if self.state in states else None
+
+    def upgrade_to(self, revision: str) -> Progress | None:
+        """Returns its last upgrade, if that is one to this revision."""
+        progress = self.progress
+        return progress if progress and progress.revision == revision else None
+
+    @property
+    def open_upgrade(self) -> Progress | None:
+        """Returns its last upgrade, unless that has ended."""
+        return None if self.state in FINAL else self.progress
+
+    @property
+    def weight(self) -> int:
+        """Returns the share of new connections that it gives to its new process, in percent."""
+        return self.progress.weight if self.progress else 0
+
+    @property
+    def base_image(self) -> str:
+        """Returns the image that its agent reports; empty if that is not known."""
+        return self.agent.base.image if self.agent else ""
+
+    @property
     def awaited_revision(self) -> str:
         """Returns the revision that its boot fetches. After a restore, that may be a later one."""
         return (
@@ -205,9 +234,14 @@ class PodObservation(msgspec.Struct, frozen=True):
         return self.stop is not None and self.stop.gap_since > 0
 
     @property
+    def started_after_stop(self) -> bool:
+        """Returns whether its last upgrade has stopped first, and has started the new version."""
+        return self.stop is not None and self.stop.started
+
+    @property
     def is_starting(self) -> bool:
         """Returns whether the new version has started after a stop, and does not serve yet."""
-        return self.is_down and self.stop is not None and self.stop.started
+        return self.is_down and self.started_after_stop
 
     @property
     def keeps_crashing(self) -> bool:

@@ -31,6 +31,11 @@ class Target:
     def base_image(self) -> str:
         return self.base.image if self.base else ""
 
+    @property
+    def is_named(self) -> bool:
+        """Returns whether the spec has named it, so that no image brings it to a new pod."""
+        return self.artifact is not None and not self.image
+
 
 IMAGE = Target(IMAGE_REVISION)
 
@@ -75,6 +80,10 @@ def previous_stable(memory: RememberedStatus) -> HistoryEntry:
 
 def entry(memory: RememberedStatus, revision: str) -> HistoryEntry | None:
     return next((e for e in reversed(memory.history) if e.revision == revision), None)
+
+
+def last_rejected(memory: RememberedStatus) -> HistoryEntry | None:
+    return entry(memory, memory.rejected_revision)
 
 
 def is_rejected(memory: RememberedStatus, revision: str, generation: int) -> bool:

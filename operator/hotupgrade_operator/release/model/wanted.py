@@ -8,6 +8,8 @@ from functools import cached_property
 from types import MappingProxyType
 from typing import Self
 
+import msgspec
+
 from hotupgrade_api.artifact import IMAGE_REVISION, Artifact, OciScope
 from hotupgrade_api.image_status import ResolvedImage
 from hotupgrade_api.pod_state import FINAL
@@ -30,7 +32,7 @@ from hotupgrade_operator.release.model.observation import (
 )
 from hotupgrade_operator.release.model.origin import other_images, overtaken_images
 from hotupgrade_operator.release.model.resolution import Pulling, Resolution, Resolved
-from hotupgrade_operator.release.model.revisions import Target, entry, is_rejected
+from hotupgrade_operator.release.model.revisions import Target, entry, from_history, is_rejected
 
 
 class Release(Enum):
@@ -125,6 +127,11 @@ class AssessedPod(PodObservation, frozen=True, dict=True):
         return self.restarted.get(committed, committed)
 
     @property
+    def runs_own_program(self) -> bool:
+        """Returns whether it has committed no other program than its image's, as far as known."""
+        return program_of(self.committed_revision) in ("", IMAGE_REVISION)
+
+    @property
     def program_of_container(self) -> str:
         """Returns the revision of the image that the app's container has. After a restart of the
         node, an init container with that image may keep the pod from starting. Its agent is not
@@ -196,6 +203,24 @@ class Wanted:
     def remembering(self, memory: Memory) -> Self:
         """Returns what the next phase of the plan gets."""
         return self if memory is self.memory else replace(self, memory=memory)
+
+    def with_memory(self, **changes: object) -> Self:
+        """Does the same with these fields of the memory."""
+        return self.remembering(msgspec.structs.replace(self.memory, **changes))
+
+    def known(self, revision: str) -> Target:
+        """Returns the target with this revision, from the spec or else from the history."""
+        is_target = revision == self.target.revision
+        return self.target if is_target else from_history(self.memory, revision)
+
+    @cached_property
+    def staying_pods(self) -> list[AssessedPod]:
+        """The pods that are not ending."""
+        return [pod for pod in self.pods if not pod.is_ending]
+
+    @cached_property
+    def live_pods(self) -> list[AssessedPod]:
+        return [pod for pod in self.pods if pod.is_live]
 
     @property
     def is_accepted(self) -> bool:

@@ -4,7 +4,7 @@ A pod is done only when it has proven the revision. A failure that lies in the p
 of memory, must not reject a good version.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from enum import Enum
 from functools import cached_property
 
@@ -44,7 +44,37 @@ class Standing(Enum):
 
 REPORTED = tuple(each for each in Standing if each is not Standing.REPLACED)  # see `reported`
 
-Standings = tuple[tuple[AssessedPod, Standing], ...]  # of every pod
+
+class Standings(tuple[tuple[AssessedPod, Standing], ...]):
+    """Has each pod with its standing. Every selection keeps their order."""
+
+    def at(self, *kinds: Standing) -> list[AssessedPod]:
+        return [pod for pod, standing in self if standing in kinds]
+
+    def without(self, *kinds: Standing) -> "Standings":
+        return Standings(each for each in self if each[1] not in kinds)
+
+    def where(self, applies: Callable[[AssessedPod], object]) -> "Standings":
+        return Standings(each for each in self if applies(each[0]))
+
+    def number(self, *kinds: Standing) -> int:
+        return sum(map(self._kinds.count, kinds))
+
+    def has(self, *kinds: Standing) -> bool:
+        return any(kind in self._kinds for kind in kinds)
+
+    @cached_property
+    def pods(self) -> list[AssessedPod]:
+        return [pod for pod, _ in self]
+
+    @cached_property
+    def present(self) -> list[AssessedPod]:
+        """The pods that neither start, nor end, nor are left out."""
+        return self.without(Standing.ABSENT).pods
+
+    @cached_property  # a plan counts many times
+    def _kinds(self) -> list[Standing]:
+        return [standing for _, standing in self]
 
 
 class Attempt(msgspec.Struct, frozen=True, dict=True):

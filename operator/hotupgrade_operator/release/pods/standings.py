@@ -26,9 +26,9 @@ def find_standings(
     memory = wanted.memory
     this = attempt(wanted.seen, memory, target)
     pods = wanted.pods if only is None else only
-    found = tuple((pod, _standing(pod, target, this)) for pod in pods)
+    found = Standings((pod, _standing(pod, target, this)) for pod in pods)
     if wanted.spec.strategy.flips_in_waves:  # a pod that waits for its wave does not serve yet
-        found = tuple((pod, Standing.RUNNING if _awaits_wave(pod, s) else s) for pod, s in found)
+        found = Standings((p, Standing.RUNNING if _awaits_wave(p, s) else s) for p, s in found)
     if target.revision != memory.stable_revision:
         return found
     # A pod that booted the stable revision is done, ready or not. One that an undone release has
@@ -42,7 +42,7 @@ def find_standings(
             return False
         return not (is_undone and _may_be_unready_by_release(memory, pod))
 
-    return tuple(
+    return Standings(
         (pod, Standing.DONE if s is Standing.BOOTED and is_done(pod) else s) for pod, s in found
     )
 
@@ -53,7 +53,7 @@ def find_rollback_standings(wanted: Wanted, replaced: Collection[str] = ()) -> S
     memory = wanted.memory
     attempts = {t.revision: attempt(wanted.seen, memory, t) for t in (IMAGE, stable(memory))}
     targets = ((pod, stable_target(memory, pod)) for pod in wanted.pods)
-    return tuple(
+    return Standings(
         (
             pod,
             Standing.REPLACED if pod.name in replaced else _standing(pod, t, attempts[t.revision]),

@@ -44,7 +44,7 @@ class Plan:
     goal: Goal
     target: Target  # the revision that the pods go to
     memory: Memory  # the stored one, as the phases changed it
-    standings: Standings = ()  # of the pods on their way to the target
+    standings: Standings = field(default_factory=Standings)  # on the way to the target
     stages: ActionStages = field(default_factory=ActionStages)
     proven: Target | None = None  # the target, if it has proven itself and is stable from now on
     rejection: Rejection | None = None  # of the wanted revision, new in this plan

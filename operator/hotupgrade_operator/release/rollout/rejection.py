@@ -34,7 +34,7 @@ TURNED_UNREADY = "the pod turned unready after the new process got its users"
 def find_rejection(wanted: Wanted, standings: Standings, now: datetime) -> Rejection | None:
     """Looks for a failed pod first, then at the analysis, and then at the deadline."""
     revision = wanted.target.revision
-    judged = tuple(each for each in standings if not each[0].is_outgoing)  # they lack an edit
+    judged = standings.where(lambda pod: not pod.is_outgoing)  # they lack an edit
     for pod, standing in judged:
         if failure := _failure_in_pod(wanted, pod, standing, now):
             return Rejection(revision, pod.name, *failure)

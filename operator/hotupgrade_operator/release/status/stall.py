@@ -55,7 +55,7 @@ def _stall_in_pods(wanted: Wanted, plan: Plan) -> ConditionContent | None:
         return None
     if any(pod.keeps_crashing for pod, _ in wrong_image.pods(wanted)):
         return with_wrong_image(wanted)  # it is not the template's version that crashes
-    left = tuple(each for each in plan.standings if each[1] not in FINISHED)
+    left = plan.standings.without(*FINISHED)
     obstacles = pod_obstacles(wanted, left)
     if not left or any(
         pod.name not in obstacles or obstacles[pod.name].cause is Cause.MEMORY_HEADROOM

@@ -11,7 +11,7 @@ from hotupgrade_operator.features.reporting.metrics import hot_upgrade_metrics
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.wanted import Wanted
-from hotupgrade_operator.release.pods.standing import REPORTED, Standing
+from hotupgrade_operator.release.pods.standing import REPORTED, Standing, Standings
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.wanted.find import find_wanted
@@ -40,7 +40,7 @@ def seen(*pods: PodObservation) -> Wanted:
 
 
 def plan(*standings: tuple[PodObservation, Standing]) -> Plan:
-    return Plan(Goal.UPGRADE, TARGET, HotUpgradeStatus(), standings=standings)
+    return Plan(Goal.UPGRADE, TARGET, HotUpgradeStatus(), standings=Standings(standings))
 
 
 def test_pods_are_counted_by_standing_and_zeros_are_exposed() -> None:

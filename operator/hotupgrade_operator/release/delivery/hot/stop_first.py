@@ -71,7 +71,7 @@ def in_order(wanted: Wanted, standings: Standings) -> Standings:
     if wanted.delivery.may_overlap:
         return standings
     turn = wanted.delivery.rules.turn
-    return tuple(sorted(standings, key=lambda each: turn(each[0].name, each[0].ready)))
+    return Standings(sorted(standings, key=lambda each: turn(each[0].name, each[0].ready)))
 
 
 def permits(wanted: Wanted, so_far: PlanSoFar, wave: int, now: datetime) -> list[SetPermit]:

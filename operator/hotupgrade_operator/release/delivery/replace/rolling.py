@@ -99,7 +99,7 @@ def find_fallback(
     wanted: Wanted, target: Target, standings: Standings, rollback: bool, now: datetime
 ) -> Fallback | None:
     """Returns None while hot upgrades go on, and when every pod is finished."""
-    left = tuple((pod, standing) for pod, standing in standings if standing not in FINISHED)
+    left = standings.without(*FINISHED)
     if not left or not wanted.spec.strategy.may_roll:
         return None
     if rollback and wanted.release.holds_rollout:
@@ -195,11 +195,11 @@ def _remaining_obstacle(
     if not rollback and any(pod.is_outgoing for pod, _ in left):
         return WITH_EDIT
     if wanted.delivery.obstacles:
-        left = tuple((p, Standing.WAITING if waits_in_vain(p, at) else at) for p, at in left)
+        left = Standings((p, Standing.WAITING if waits_in_vain(p, at) else at) for p, at in left)
     if _hot_upgrades_continue(wanted, left):
         return None
     targets = {pod.name: stable_target(memory, pod) if rollback else target for pod, _ in left}
-    lacking = tuple(
+    lacking = Standings(
         (pod, standing)
         for pod, standing in left
         if lacks_former_image(wanted, pod)
@@ -231,7 +231,7 @@ def _hot_upgrades_continue(wanted: Wanted, left: Standings) -> bool:
         return True
     if standings[:1] != [Standing.WAITING] or Standing.FAILED in standings:
         return False
-    return not (lacked_resources(left[0][0]) or pod_obstacles(wanted, left[:1]))
+    return not (lacked_resources(left[0][0]) or pod_obstacles(wanted, Standings(left[:1])))
 
 
 def _for_obstacle(

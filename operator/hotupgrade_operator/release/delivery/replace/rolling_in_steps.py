@@ -33,7 +33,7 @@ def applies(wanted: Wanted, target: Target, standings: Standings) -> bool:
 def obstacles(wanted: Wanted, standings: Standings) -> list[Obstacle]:
     """Returns each old pod's obstacle, unless one has none that a new pod would remove."""
     new = {pod.name for pod in _with_image(wanted, wanted.image_of_hold)}
-    old = tuple(e for e in standings if e[1] not in NOT_COUNTED and e[0].name not in new)
+    old = standings.without(*NOT_COUNTED).where(lambda pod: pod.name not in new)
     found = [each for each in pod_obstacles(wanted, old).values() if not each.lasting]
     return found if len(found) == len(old) else []
 

@@ -59,7 +59,7 @@ def list_actions(
     fallback = state.fallback
     # 1. Agents learn their owner, and end upgrades to another revision.
     actions: list[Action] = [*_connect_agents(wanted.seen, state.standings)]
-    others = tuple(each for each in state.standings if _may_end_upgrade(decision, each[0]))
+    others = state.standings.where(lambda pod: _may_end_upgrade(decision, pod))
     actions += pod_commands.stop_other_upgrades(wanted, target, others)
     # 2. The workload replaces pods.
     needs_pods = isinstance(wanted.resolution, PullingInNewPod) or decision.needs_plain_pods

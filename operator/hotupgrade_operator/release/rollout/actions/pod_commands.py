@@ -83,7 +83,7 @@ def without_displaced_pods(wanted: Wanted, target: Target, standings: Standings)
         return standings
     first = takewhile(lambda each: each[1] not in BUSY, stop_first.in_order(wanted, standings))
     without_place = {pod.name for pod, standing in first if standing is Standing.WAITING}
-    return tuple(each for each in standings if each[0].name not in without_place)
+    return standings.where(lambda pod: pod.name not in without_place)
 
 
 def roll_back(wanted: Wanted, standings: Standings, now: datetime) -> list[PodAction]:

@@ -152,7 +152,7 @@ def _is_reached(wanted: Wanted, share: StepShare, standings: Standings) -> bool:
         missed = [] if needs_launcher(wanted) else without_launcher(wanted, standings)
         return serving + sum(pod.ready for pod in missed) >= share.pods
     pods = upgradable(wanted, standings)
-    enough = max(pods - upgradable(wanted, tuple(young)), pods // 2 + 1)
+    enough = max(pods - upgradable(wanted, Standings(young)), pods // 2 + 1)
     return serving >= min(share.pods, enough)
 
 
@@ -163,7 +163,9 @@ def _with_window(wanted: Wanted, share: StepShare, standings: Standings, now: da
     if memory.window_started_at:
         return memory if serves else replace(memory, window_started_at="")
     # A pod that lacks resources may never start. The rolling update for it follows the window.
-    able = tuple(e for e in standings if e[1] is not Standing.WAITING or not lacked_resources(e[0]))
+    able = Standings(
+        e for e in standings if e[1] is not Standing.WAITING or not lacked_resources(e[0])
+    )
     reached = share.pods and _is_reached(wanted, share, able)
     if reached and route_state.has_weight(wanted.seen, share.route):
         return replace(memory, window_started_at=format_time(now))
