@@ -11,16 +11,12 @@ from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.spec import Autoscaling, AutoscalingMode
 from hotupgrade_demo.object_store import merge
 from hotupgrade_operator.features.autoscalers.autoscaler import Autoscaler
-from hotupgrade_operator.features.autoscalers.holding import (
-    AutoscalerView,
-    observed,
-)
+from hotupgrade_operator.features.autoscalers.holding import AutoscalerView, observed
 from hotupgrade_operator.features.autoscalers.horizontal_pod_autoscaler import (
     HorizontalPodAutoscaler,
 )
 from hotupgrade_operator.features.autoscalers.scaled_object import PAUSED, ScaledObject
-from hotupgrade_operator.release.model.actions import Action
-from hotupgrade_operator.release.model.actions.on_workload import HoldAutoscaler, ReleaseAutoscaler
+from hotupgrade_operator.release.model.actions import Action, HoldAutoscaler, ReleaseAutoscaler
 from hotupgrade_operator.release.pods.second_process import has_two_processes
 from hotupgrade_operator.release.rollout.plan import Plan
 from tests.worlds.world import World, world

@@ -14,9 +14,7 @@ from hotupgrade_operator.objects.kube.pod_template import Container
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.objects.records.image_container import ImageContainer, pull_problem
 from hotupgrade_operator.objects.workload import Workload
-from hotupgrade_operator.release.model.actions import PodAction
-from hotupgrade_operator.release.model.actions.on_agents import StartUpgrade
-from hotupgrade_operator.release.model.actions.on_pods import AddImageContainer
+from hotupgrade_operator.release.model.actions import AddImageContainer, PodAction, StartUpgrade
 from hotupgrade_operator.release.model.image_source import TAG as TAG_OF_REF
 from hotupgrade_operator.release.model.image_source import image_source
 from hotupgrade_operator.release.model.observation import PodObservation

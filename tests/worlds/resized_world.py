@@ -8,9 +8,7 @@ import msgspec
 from hotupgrade_api.handoff import Handoff, HandoffResources
 from hotupgrade_api.launcher_status import LauncherStatus, Mode, ProcessGeneration, ProcessState
 from hotupgrade_operator.objects.records.enlargement import Container, enlarge
-from hotupgrade_operator.release.model.actions import Action
-from hotupgrade_operator.release.model.actions.on_agents import StartUpgrade
-from hotupgrade_operator.release.model.actions.on_pods import Enlarge, GiveBack
+from hotupgrade_operator.release.model.actions import Action, Enlarge, GiveBack, StartUpgrade
 from hotupgrade_operator.release.model.observation import PodObservation
 from tests.worlds.world import World
 

@@ -12,7 +12,7 @@ from hotupgrade_operator.objects.kube.pod_template import Container
 from hotupgrade_operator.objects.records.hold import Hold, HoldRecord, HoldState
 from hotupgrade_operator.objects.template_settings import TemplateSettings
 from hotupgrade_operator.objects.workload import Workload
-from hotupgrade_operator.release.model.actions.on_agents import StartUpgrade
+from hotupgrade_operator.release.model.actions import StartUpgrade
 from tests.worlds.examples import template_of
 from tests.worlds.image_world import ImageWorld
 from tests.worlds.world import world

@@ -14,12 +14,14 @@ from hotupgrade_operator.features.plan import NO_VIEWS, Views
 from hotupgrade_operator.features.routes.observed_route import route_of
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.objects.records.image_container import ImageContainer
-from hotupgrade_operator.release.model.actions import PodAction
-from hotupgrade_operator.release.model.actions.on_agents import (
+from hotupgrade_operator.release.model.actions import (
+    AddImageContainer,
     Adopt,
     AttemptCommand,
     CheckSource,
+    PodAction,
     Promote,
+    PublishRevision,
     PushTrust,
     ReportPeers,
     RollBack,
@@ -27,7 +29,6 @@ from hotupgrade_operator.release.model.actions.on_agents import (
     SetWeight,
     StartUpgrade,
 )
-from hotupgrade_operator.release.model.actions.on_pods import AddImageContainer, PublishRevision
 from hotupgrade_operator.release.model.observation import PodObservation
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.wanted.find import find_wanted

@@ -13,7 +13,7 @@ from hotupgrade_operator.objects.kube.pod_template import Container
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.objects.records import single_pod
 from hotupgrade_operator.objects.records.hold import FREE, Hold, HoldRecord, HoldState
-from hotupgrade_operator.release.model.actions.on_workload import (
+from hotupgrade_operator.release.model.actions import (
     AttachPods,
     ReplaceMissed,
     ReplacePods,

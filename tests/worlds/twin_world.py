@@ -15,7 +15,7 @@ from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_sin
 from hotupgrade_operator.objects.pod import Pod
 from hotupgrade_operator.objects.records.image_container import ImageContainer
 from hotupgrade_operator.objects.twin_pod import read_twin_pod
-from hotupgrade_operator.release.model.actions.on_pods import (
+from hotupgrade_operator.release.model.actions import (
     AddImageContainer,
     ChangeImage,
     CheckImage,

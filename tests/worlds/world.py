@@ -16,12 +16,13 @@ from hotupgrade_operator.features.autoscalers.holding import with_held_autoscale
 from hotupgrade_operator.features.plan import make_plan
 from hotupgrade_operator.objects.kube.json_patch import Patch
 from hotupgrade_operator.objects.kube.timestamps import format_time
-from hotupgrade_operator.release.model.actions import Action, PodAction
-from hotupgrade_operator.release.model.actions.on_workload import (
+from hotupgrade_operator.release.model.actions import (
+    Action,
     AttachPods,
     DeleteStuckPod,
     HoldAutoscaler,
     MoveTraffic,
+    PodAction,
     ReleaseAutoscaler,
     ReleaseWorkload,
     ReplaceMissed,

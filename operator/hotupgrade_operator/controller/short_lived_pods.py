@@ -33,7 +33,7 @@ from hotupgrade_operator.objects.kube.quota import have_room
 from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.records.inspection import with_keys
 from hotupgrade_operator.release.delivery.hot.keeper import pods_of_check
-from hotupgrade_operator.release.model.actions.on_pods import (
+from hotupgrade_operator.release.model.actions import (
     DeleteShortLivedPod,
     InspectImage,
     ShortLivedPodAction,

@@ -14,7 +14,7 @@ from hotupgrade_operator.features.autoscalers.holding import NO_AUTOSCALERS, Aut
 from hotupgrade_operator.features.routes.observed_route import NO_TRAFFIC, TrafficView
 from hotupgrade_operator.features.routes.weights import with_route_patches
 from hotupgrade_operator.release.model.wanted import Wanted
-from hotupgrade_operator.release.pods.standings import find_standings
+from hotupgrade_operator.release.pods.standing import find_standings
 from hotupgrade_operator.release.rollout import plan
 
 

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from hotupgrade_api.sources import PART_BYTES
 from hotupgrade_operator.clients.agents.client import AgentRefused, Agents, AgentUnreachable
 from hotupgrade_operator.clients.api.call import ApiError
-from hotupgrade_operator.release.model.actions.on_agents import RelayFiles
+from hotupgrade_operator.release.model.actions import RelayFiles
 from hotupgrade_operator.runtime import metrics
 from hotupgrade_operator.runtime.tasks import NamespaceLimit, cancel_all
 

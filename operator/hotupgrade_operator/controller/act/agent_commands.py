@@ -9,7 +9,29 @@ from hotupgrade_api.sources import source_id
 from hotupgrade_api.stop_first import ServicePorts
 from hotupgrade_operator.release.delivery.checks.image_process import stop_signal
 from hotupgrade_operator.release.delivery.hot import init_runs
-from hotupgrade_operator.release.model.actions import PodAction, on_agents, on_pods
+from hotupgrade_operator.release.model.actions import (
+    AddImageContainer,
+    AddInitContainers,
+    Adopt,
+    AttemptCommand,
+    ChangeImage,
+    ChangeInitImages,
+    CheckImage,
+    CheckSource,
+    CorrectSource,
+    Enlarge,
+    GiveBack,
+    PodAction,
+    Promote,
+    PublishRevision,
+    PushTrust,
+    ReportPeers,
+    RequestCpu,
+    RollBack,
+    SetPermit,
+    SetWeight,
+    StartUpgrade,
+)
 from hotupgrade_operator.release.model.memory_headroom import mebibytes
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.wanted import Wanted
@@ -18,9 +40,7 @@ from hotupgrade_operator.release.rollout.pace.waves import others_have_answered
 from hotupgrade_operator.release.wanted.spec.app_metrics import metrics_search
 
 
-def upgrade_command(
-    action: on_agents.StartUpgrade, wanted: Wanted
-) -> agent_messages.UpgradeCommand:
+def upgrade_command(action: StartUpgrade, wanted: Wanted) -> agent_messages.UpgradeCommand:
     target, early = action.target, wanted.spec.strategy.early_start
     handoff = action.pod.termination.applied_to(wanted.spec.handoff)
     signal = stop_signal(wanted.image_facts, action.pod) or wanted.spec.handoff.stop_signal
@@ -46,13 +66,11 @@ def upgrade_command(
     )
 
 
-def rollback_request(
-    action: on_agents.RollBack, seen: Observation
-) -> agent_messages.RollbackRequest:
+def rollback_request(action: RollBack, seen: Observation) -> agent_messages.RollbackRequest:
     return agent_messages.RollbackRequest(**_attempt(action, seen), message=action.message)
 
 
-def weight_request(action: on_agents.SetWeight, seen: Observation) -> agent_messages.WeightRequest:
+def weight_request(action: SetWeight, seen: Observation) -> agent_messages.WeightRequest:
     count = _command_count(action)
     return agent_messages.WeightRequest(
         **_attempt(action, seen),
@@ -65,7 +83,7 @@ def weight_request(action: on_agents.SetWeight, seen: Observation) -> agent_mess
 
 
 def permit_request(
-    action: on_agents.SetPermit, seen: Observation, ports: ServicePorts | None = None
+    action: SetPermit, seen: Observation, ports: ServicePorts | None = None
 ) -> agent_messages.PermitRequest:
     count = _command_count(action)
     return agent_messages.PermitRequest(
@@ -73,11 +91,11 @@ def permit_request(
     )
 
 
-def peers_request(action: on_agents.ReportPeers, seen: Observation) -> agent_messages.PeersRequest:
+def peers_request(action: ReportPeers, seen: Observation) -> agent_messages.PeersRequest:
     return agent_messages.PeersRequest(**_attempt(action, seen), serve=action.serve)
 
 
-def promote_request(action: on_agents.Promote, seen: Observation) -> agent_messages.PromoteRequest:
+def promote_request(action: Promote, seen: Observation) -> agent_messages.PromoteRequest:
     return agent_messages.PromoteRequest(
         **_attempt(action, seen),
         seen=_command_count(action),
@@ -86,24 +104,24 @@ def promote_request(action: on_agents.Promote, seen: Observation) -> agent_messa
     )
 
 
-def owner_update(action: on_agents.Adopt, seen: Observation) -> agent_messages.OwnerUpdate:
+def owner_update(action: Adopt, seen: Observation) -> agent_messages.OwnerUpdate:
     before = action.pod.agent.hot_upgrade_uid if action.pod.agent else ""
     return agent_messages.OwnerUpdate(
         pod_uid=action.pod.uid, hot_upgrade_uid=seen.uid, replaces=before
     )
 
 
-def trust_update(action: on_agents.PushTrust, ca_bundle: str) -> agent_messages.TrustUpdate:
+def trust_update(action: PushTrust, ca_bundle: str) -> agent_messages.TrustUpdate:
     before = action.pod.agent.trust if action.pod.agent else ""
     return agent_messages.TrustUpdate(pod_uid=action.pod.uid, ca_bundle=ca_bundle, replaces=before)
 
 
-def check_request(action: on_agents.CheckSource) -> agent_messages.CheckRequest:
+def check_request(action: CheckSource) -> agent_messages.CheckRequest:
     uid = action.pod.uid
     return agent_messages.CheckRequest(pod_uid=uid, id=action.id, artifact=action.artifact)
 
 
-def source_update(action: on_agents.CorrectSource) -> agent_messages.SourceUpdate:
+def source_update(action: CorrectSource) -> agent_messages.SourceUpdate:
     uid, artifact = action.pod.uid, action.artifact
     return agent_messages.SourceUpdate(
         pod_uid=uid, source=source_id(artifact), artifact=artifact, base=action.base or Base()
@@ -112,55 +130,55 @@ def source_update(action: on_agents.CorrectSource) -> agent_messages.SourceUpdat
 
 def audit_text(action: PodAction, seen: Observation) -> str:  # noqa: PLR0912  (one for each kind)
     match action:
-        case on_agents.StartUpgrade():
+        case StartUpgrade():
             return f"upgrade to revision {action.target.revision}"
-        case on_agents.RollBack():
+        case RollBack():
             return f"roll back revision {action.revision}: {action.message}"
-        case on_agents.SetWeight(turn=True):
+        case SetWeight(turn=True):
             return f"let the process before revision {action.revision} stop"
-        case on_agents.SetWeight():
+        case SetWeight():
             drain = ", and drain the old process" if action.retire else ""
             return f"{action.weight} % to revision {action.revision}{drain}"
-        case on_agents.SetPermit():
+        case SetPermit():
             return f"permit revision {action.revision} to {action.permit}"
-        case on_agents.ReportPeers():
+        case ReportPeers():
             return f"report that {'another' if action.serve else 'no other'} pod serves"
-        case on_agents.Promote():
+        case Promote():
             return f"promote revision {action.revision}"
-        case on_agents.Adopt():
+        case Adopt():
             return f"adopt for HotUpgrade {seen.uid}"
-        case on_agents.PushTrust():
+        case PushTrust():
             return "push the CA bundle"
-        case on_agents.CheckSource():
+        case CheckSource():
             return f"check {action.id} of the source of version {action.artifact.version!r}"
-        case on_agents.CorrectSource():
+        case CorrectSource():
             return f"start with revision {revision_of(action.artifact)} from its present source"
-        case on_pods.PublishRevision():
+        case PublishRevision():
             return f"publish revision {action.revision}"
-        case on_pods.AddImageContainer() if action.comparison is not None:
+        case AddImageContainer() if action.comparison is not None:
             return f"compare image {action.image} with {action.pod.first_image}"
-        case on_pods.AddImageContainer() if action.settings:
+        case AddImageContainer() if action.settings:
             return "read the values of its ConfigMaps and Secrets"
-        case on_pods.AddImageContainer():
+        case AddImageContainer():
             return f"{'copy' if action.copy else 'check'} {action.path} of image {action.image}"
-        case on_pods.CheckImage():
+        case CheckImage():
             return f"check image {action.image}"
-        case on_pods.ChangeImage():
+        case ChangeImage():
             return f"set the image of {action.change.container.name} to {action.change.image}"
-        case on_pods.RequestCpu():
+        case RequestCpu():
             each = (f"{amount}m for {name}" for name, amount in action.millicores.items())
             return f"request CPU: {', '.join(each)}"
-        case on_pods.AddInitContainers():
+        case AddInitContainers():
             return ", ".join(f"run init container {c.of} with {c.image}" for c in action.copies)
-        case on_pods.ChangeInitImages():
+        case ChangeInitImages():
             return ", ".join(f"set the image of {n} to {to}" for n, to in action.images.items())
-        case on_pods.Enlarge():
+        case Enlarge():
             return f"raise the memory limit to {mebibytes(action.limit_bytes)}"
-        case on_pods.GiveBack():
+        case GiveBack():
             return "restore the memory limit"
 
 
-def _attempt(action: on_agents.AttemptCommand, seen: Observation) -> dict[str, str]:
+def _attempt(action: AttemptCommand, seen: Observation) -> dict[str, str]:
     return {
         "pod_uid": action.pod.uid,
         "hot_upgrade_uid": seen.uid,
@@ -169,7 +187,7 @@ def _attempt(action: on_agents.AttemptCommand, seen: Observation) -> dict[str, s
     }
 
 
-def _command_count(action: on_agents.SetPermit | on_agents.SetWeight | on_agents.Promote) -> int:
+def _command_count(action: SetPermit | SetWeight | Promote) -> int:
     """Returns how many commands of this upgrade the agent had when this one was decided."""
     progress = action.pod.agent.progress if action.pod.agent else None
     return progress.commands if progress else 0

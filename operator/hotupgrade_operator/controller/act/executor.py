@@ -21,9 +21,7 @@ from hotupgrade_operator.controller.short_lived_pods import ShortLivedPods
 from hotupgrade_operator.features.controllers import Features
 from hotupgrade_operator.objects.kube.resource import ObjectKey
 from hotupgrade_operator.objects.records.single_pod import is_detached
-from hotupgrade_operator.release.model.actions import PodAction
-from hotupgrade_operator.release.model.actions.on_agents import AgentCommand
-from hotupgrade_operator.release.model.actions.on_pods import PublishRevision
+from hotupgrade_operator.release.model.actions import AgentCommand, PodAction, PublishRevision
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.pods.agent_activity import acts_on_fetches
 from hotupgrade_operator.release.rollout.actions.action_stages import ActionStages

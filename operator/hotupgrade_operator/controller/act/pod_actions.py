@@ -31,7 +31,29 @@ from hotupgrade_operator.objects.pod import Pod
 from hotupgrade_operator.objects.records import running
 from hotupgrade_operator.objects.records.inspection import ANNOTATION_CHECK
 from hotupgrade_operator.release.delivery.data.named_version import version_to_restore
-from hotupgrade_operator.release.model.actions import PodAction, on_agents, on_pods
+from hotupgrade_operator.release.model.actions import (
+    AddImageContainer,
+    AddInitContainers,
+    Adopt,
+    ChangeImage,
+    ChangeInitImages,
+    CheckImage,
+    CheckSource,
+    CorrectSource,
+    Enlarge,
+    GiveBack,
+    PodAction,
+    PodChange,
+    Promote,
+    PublishRevision,
+    PushTrust,
+    ReportPeers,
+    RequestCpu,
+    RollBack,
+    SetPermit,
+    SetWeight,
+    StartUpgrade,
+)
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.runtime import metrics
@@ -60,7 +82,7 @@ class PodActions:
     async def execute(self, action: PodAction, wanted: Wanted, address: str) -> AgentStatus | None:
         """Returns the status if the agent at `address` has answered with one. Raises nothing,
         because a failure is logged and counted."""
-        if isinstance(action, on_pods.Enlarge | on_pods.GiveBack) and action.pod.resizing:
+        if isinstance(action, Enlarge | GiveBack) and action.pod.resizing:
             return None  # it was sent, and the kubelet needs a moment
         answer, result, why = None, "ok", ""
         text = agent_commands.audit_text(action, wanted.seen)
@@ -90,31 +112,31 @@ class PodActions:
     ) -> AgentStatus | None:
         agents, seen = self._agents, wanted.seen
         match action:
-            case on_agents.StartUpgrade():
+            case StartUpgrade():
                 command = agent_commands.upgrade_command(action, wanted)
                 return await agents.put_upgrade(address, command)
-            case on_agents.RollBack():
+            case RollBack():
                 return await agents.roll_back(
                     address, agent_commands.rollback_request(action, seen)
                 )
-            case on_agents.SetWeight():
+            case SetWeight():
                 return await agents.set_weight(address, agent_commands.weight_request(action, seen))
-            case on_agents.SetPermit():
+            case SetPermit():
                 return await self._permit(wanted, action, address)
-            case on_agents.ReportPeers():
+            case ReportPeers():
                 return await agents.note_peers(address, agent_commands.peers_request(action, seen))
-            case on_agents.Promote():
+            case Promote():
                 return await agents.promote(address, agent_commands.promote_request(action, seen))
-            case on_agents.Adopt():
+            case Adopt():
                 await agents.adopt(address, agent_commands.owner_update(action, seen))
-            case on_agents.PushTrust():
+            case PushTrust():
                 ca_bundle = self._certificates.identity.bundle.decode()
                 await agents.push_trust(address, agent_commands.trust_update(action, ca_bundle))
-            case on_agents.CheckSource():
+            case CheckSource():
                 await agents.check_source(address, agent_commands.check_request(action))
-            case on_agents.CorrectSource():
+            case CorrectSource():
                 await agents.correct_source(address, agent_commands.source_update(action))
-            case on_pods.PublishRevision():
+            case PublishRevision():
                 await self._publish_revision(wanted, action)
             case _:
                 pod = self._pods.find_same((seen.namespace, action.pod.name), action.pod.uid)
@@ -123,33 +145,31 @@ class PodActions:
                     self._pods.update(changed)
         return None
 
-    async def _change(self, seen: Observation, action: on_pods.PodChange, pod: Pod) -> Pod | None:
+    async def _change(self, seen: Observation, action: PodChange, pod: Pod) -> Pod | None:
         """Returns the pod after the change, or None if it was deleted or has not changed."""
         twins, resizes = self._cluster.twins, self._cluster.resizes
         containers, app = self._cluster.ephemeral_containers, action.pod.record.container
         match action:
-            case on_pods.AddImageContainer():
+            case AddImageContainer():
                 return await self._add_image_containers(action, pod)
-            case on_pods.AddInitContainers():
+            case AddInitContainers():
                 found = await containers.read_init(pod)
                 added = (init_copy(each.name, each.image, found[each.of]) for each in action.copies)
                 return await containers.add(pod, *added) if found else None
-            case on_pods.ChangeInitImages():
+            case ChangeInitImages():
                 return await twins.change_init_images(pod, action.images)
-            case on_pods.CheckImage():
+            case CheckImage():
                 return await self._check_image(seen, action, pod)
-            case on_pods.ChangeImage():
+            case ChangeImage():
                 return await twins.change_image(pod, action.change, action.init_containers)
-            case on_pods.RequestCpu():
+            case RequestCpu():
                 return await twins.request_cpu(pod, action.millicores)
-            case on_pods.Enlarge():
+            case Enlarge():
                 return await resizes.enlarge(pod, app, action.limit_bytes)
-            case on_pods.GiveBack():
+            case GiveBack():
                 return await resizes.give_back(pod, action.refused)
 
-    async def _permit(
-        self, wanted: Wanted, action: on_agents.SetPermit, address: str
-    ) -> AgentStatus | None:
+    async def _permit(self, wanted: Wanted, action: SetPermit, address: str) -> AgentStatus | None:
         """A withdrawn pod does not hold its clients back, so it must really be unready when it
         stops. It may have become ready just before its withdrawal, and the kubelet or the watch may
         not have reported that yet."""
@@ -165,7 +185,7 @@ class PodActions:
             await asyncio.sleep(REPORT_SECONDS)
         return answer
 
-    async def _prepare_permit(self, wanted: Wanted, action: on_agents.SetPermit) -> PermitRequest:
+    async def _prepare_permit(self, wanted: Wanted, action: SetPermit) -> PermitRequest:
         """Before a stop, it publishes the next image or named version: a backup must have that
         before the version can change the data. It reads the Services only now, because a release
         may change them."""
@@ -192,7 +212,7 @@ class PodActions:
                 way.note(action.pod.uid, "annotate it", error)
             raise
 
-    async def _publish_revision(self, wanted: Wanted, action: on_pods.PublishRevision) -> None:
+    async def _publish_revision(self, wanted: Wanted, action: PublishRevision) -> None:
         namespace, image, notes = wanted.seen.namespace, action.image, Object()
         if image is not None and (pod := self._pods.find(namespace, action.pod.name)):
             notes = running.image_annotations(pod.spec, wanted.seen.workload, wanted.app, image)
@@ -205,9 +225,7 @@ class PodActions:
                 await self._cluster.publish_revision(key, uid, revision, version, notes)
             )
 
-    async def _add_image_containers(
-        self, action: on_pods.AddImageContainer, pod: Pod
-    ) -> Pod | None:
+    async def _add_image_containers(self, action: AddImageContainer, pod: Pod) -> Pod | None:
         whole = await self._cluster.read_whole_pod(pod)
         app = _app_of(whole, action) if whole else {}
         if whole is None or ((action.comparison or action.settings) and not app):
@@ -218,9 +236,7 @@ class PodActions:
             pod, *(openshift.within_scc(each, whole, app) for each in added)
         )
 
-    async def _check_image(
-        self, seen: Observation, action: on_pods.CheckImage, pod: Pod
-    ) -> Pod | None:
+    async def _check_image(self, seen: Observation, action: CheckImage, pod: Pod) -> Pod | None:
         whole = await self._cluster.read_whole_pod(pod) if action.pod.twin else None
         if whole is None:
             return None
@@ -247,7 +263,7 @@ def _app_of(whole: Object, action: PodAction) -> Object:
 
 
 def _image_containers(
-    action: on_pods.AddImageContainer, pod: Pod, app: Object, volumes: set[str]
+    action: AddImageContainer, pod: Pod, app: Object, volumes: set[str]
 ) -> list[Object]:
     """`app` is the app's container in the pod, and `volumes` names the pod's volumes."""
     name, image, path, copy = action.name, action.image, action.path, action.copy

@@ -14,7 +14,22 @@ from hotupgrade_operator.objects.kube.resource import ObjectKey
 from hotupgrade_operator.objects.records import single_pod
 from hotupgrade_operator.objects.records.hold import HoldState, Upgraded
 from hotupgrade_operator.objects.template_image import HARMLESS_LABELS
-from hotupgrade_operator.release.model.actions import on_workload
+from hotupgrade_operator.release.model.actions import (
+    AttachPods,
+    AutoscalerAction,
+    DeleteStuckPod,
+    HoldAutoscaler,
+    MoveTraffic,
+    ReleaseWorkload,
+    ReplaceMissed,
+    ReplacePods,
+    ReportHold,
+    SettleHold,
+    SingleWay,
+    StartRollingUpdate,
+    StoreVersion,
+    WorkloadAction,
+)
 from hotupgrade_operator.release.model.observation import PodObservation
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.runtime import metrics
@@ -23,23 +38,17 @@ from hotupgrade_operator.runtime.tasks import for_each
 log = logging.getLogger("hotupgrade.operator")
 
 MAX_CONCURRENT_LABELS = 10  # pods of all HotUpgrades
-WRITES_WORKLOAD = (
-    on_workload.StartRollingUpdate
-    | on_workload.ReleaseWorkload
-    | on_workload.SettleHold
-    | on_workload.ReportHold
-    | on_workload.StoreVersion
-)
+WRITES_WORKLOAD = StartRollingUpdate | ReleaseWorkload | SettleHold | ReportHold | StoreVersion
 DESCRIPTIONS = {
-    on_workload.StartRollingUpdate: "start a rolling update",
-    on_workload.ReplacePods: "replace pods",
-    on_workload.ReplaceMissed: "replace pods that missed their injection",
-    on_workload.AttachPods: "attach pods to their ReplicaSet",
-    on_workload.DeleteStuckPod: "delete a pod that cannot start",
-    on_workload.StoreVersion: "store the version for new pods",
-    on_workload.ReleaseWorkload: "release the held rollout",
-    on_workload.SettleHold: "begin or remove the prepared hold",
-    on_workload.ReportHold: "write the state of the held rollout",
+    StartRollingUpdate: "start a rolling update",
+    ReplacePods: "replace pods",
+    ReplaceMissed: "replace pods that missed their injection",
+    AttachPods: "attach pods to their ReplicaSet",
+    DeleteStuckPod: "delete a pod that cannot start",
+    StoreVersion: "store the version for new pods",
+    ReleaseWorkload: "release the held rollout",
+    SettleHold: "begin or remove the prepared hold",
+    ReportHold: "write the state of the held rollout",
 }
 
 
@@ -54,15 +63,13 @@ class WorkloadActions:
         self._label_limit = labels
         self._refusals = Refusals()
 
-    async def execute(self, action: on_workload.WorkloadAction, wanted: Wanted) -> bool:
+    async def execute(self, action: WorkloadAction, wanted: Wanted) -> bool:
         """Returns whether it has succeeded. Raises nothing: a failure is logged and counted."""
         seen, result = wanted.seen, "ok"
         what: object = action
-        if isinstance(
-            action, on_workload.ReplacePods | on_workload.ReplaceMissed | on_workload.AttachPods
-        ):
+        if isinstance(action, ReplacePods | ReplaceMissed | AttachPods):
             what = type(action), [pod.uid for pod in action.pods]
-        elif isinstance(action, on_workload.DeleteStuckPod):
+        elif isinstance(action, DeleteStuckPod):
             what = type(action), action.pod.uid
         request = f"{seen.uid} {seen.generation} {seen.workload.generation} {what}"
         if self._refusals.is_refused(request, clock.monotonic()):
@@ -79,33 +86,33 @@ class WorkloadActions:
             self._cluster.workloads.forget(seen.namespace, wanted.spec.workload_ref)
         return result == "ok"
 
-    async def _execute(self, action: on_workload.WorkloadAction, wanted: Wanted) -> None:
+    async def _execute(self, action: WorkloadAction, wanted: Wanted) -> None:
         seen, ref, held = wanted.seen, wanted.spec.workload_ref, self._cluster.held_rollouts
         match action:
-            case on_workload.StartRollingUpdate():
+            case StartRollingUpdate():
                 await self._start_rolling_update(action.token, wanted)
-            case on_workload.ReplacePods():
+            case ReplacePods():
                 pods = {pod.name: pod.uid for pod in action.pods}
                 await held[ref.kind].replace_pods(
                     seen.namespace, ref.name, seen.workload.hold, pods
                 )
-            case on_workload.ReplaceMissed():
+            case ReplaceMissed():
                 await self._replace_missed(action, seen.namespace)
-            case on_workload.AttachPods():
+            case AttachPods():
                 for pod in action.pods:
                     await self.attach((seen.namespace, pod.name), pod.uid, pod.labels)
-            case on_workload.DeleteStuckPod(pod):
+            case DeleteStuckPod(pod):
                 log.info("audit: delete pod %s/%s, which cannot start", seen.namespace, pod.name)
                 await self._cluster.delete_pod((seen.namespace, pod.name), pod.uid)
-            case on_workload.StoreVersion():
+            case StoreVersion():
                 await self._store_version(action, wanted)
-            case on_workload.ReleaseWorkload():
+            case ReleaseWorkload():
                 await self._release_workload(action, wanted)
-            case on_workload.SettleHold():
+            case SettleHold():
                 await self._settle_hold(action, wanted)
-            case on_workload.ReportHold():
+            case ReportHold():
                 await held[ref.kind].report(seen.namespace, ref.name, action.image, action.hold)
-            case on_workload.MoveTraffic():
+            case MoveTraffic():
                 await self._features.routes.apply(seen.namespace, action.patch)
             case _:
                 log.info("audit: %s/%s: %s", *seen.key, _described(action))
@@ -117,22 +124,22 @@ class WorkloadActions:
         log.info("audit: attach pod %s/%s to its ReplicaSet", *key)
         self._pods.update(await self._cluster.patch_pod(key, single_pod.attaching(uid, labels)))
 
-    async def _replace_missed(self, action: on_workload.ReplaceMissed, namespace: str) -> None:
+    async def _replace_missed(self, action: ReplaceMissed, namespace: str) -> None:
         for pod in action.pods:
             await self._replace_single((namespace, pod.name), pod.uid, action.way)
 
-    async def _replace_single(self, key: ObjectKey, uid: str, way: on_workload.SingleWay) -> None:
+    async def _replace_single(self, key: ObjectKey, uid: str, way: SingleWay) -> None:
         log.info("audit: pod %s/%s missed its injection: %s", *key, way.value)
-        if way is on_workload.SingleWay.DELETE:
+        if way is SingleWay.DELETE:
             await self._cluster.delete_pod(key, uid)
-        elif way is on_workload.SingleWay.OUTDATE:
+        elif way is SingleWay.OUTDATE:
             self._pods.update(await self._cluster.patch_pod(key, single_pod.outdating(uid)))
         elif known := self._pods.find_same(key, uid):
             whole = await self._cluster.read_whole_pod(known)
             if whole and single_pod.can_detach(whole["metadata"].get("labels") or {}):
                 self._pods.update(await self._cluster.patch_pod(key, single_pod.detaching(whole)))
 
-    async def _store_version(self, action: on_workload.StoreVersion, wanted: Wanted) -> None:
+    async def _store_version(self, action: StoreVersion, wanted: Wanted) -> None:
         """Without the right to write, a rolling update brings the version."""
         seen, ref = wanted.seen, wanted.spec.workload_ref
         if not action.of_hold:
@@ -173,14 +180,14 @@ class WorkloadActions:
         else:
             await self._cluster.start_rolling_update(seen.namespace, ref, token)
 
-    async def _settle_hold(self, action: on_workload.SettleHold, wanted: Wanted) -> None:
+    async def _settle_hold(self, action: SettleHold, wanted: Wanted) -> None:
         seen, ref = wanted.seen, wanted.spec.workload_ref
         if action.begins:
             log.info("audit: hold the rollout of %s %s/%s", ref.kind, seen.namespace, ref.name)
         held, name = self._cluster.held_rollouts[ref.kind], seen.name if action.begins else ""
         await held.settle(seen.namespace, ref.name, seen.workload.prepared_hold, name)
 
-    async def _release_workload(self, action: on_workload.ReleaseWorkload, wanted: Wanted) -> None:
+    async def _release_workload(self, action: ReleaseWorkload, wanted: Wanted) -> None:
         seen, ref = wanted.seen, wanted.spec.workload_ref
         log.info("audit: release the held rollout of %s %s/%s", ref.kind, seen.namespace, ref.name)
         held = self._cluster.held_rollouts[ref.kind]
@@ -218,10 +225,10 @@ class WorkloadActions:
         return True
 
 
-def _described(action: on_workload.WorkloadAction) -> str:
-    if isinstance(action, on_workload.MoveTraffic):
+def _described(action: WorkloadAction) -> str:
+    if isinstance(action, MoveTraffic):
         return f"patch {action.patch.resource.plural} {action.patch.name}"
-    if isinstance(action, on_workload.AutoscalerAction):
-        verb = "hold" if isinstance(action, on_workload.HoldAutoscaler) else "release"
+    if isinstance(action, AutoscalerAction):
+        verb = "hold" if isinstance(action, HoldAutoscaler) else "release"
         return f"{verb} {action.kind} {action.name}"
     return DESCRIPTIONS[type(action)]

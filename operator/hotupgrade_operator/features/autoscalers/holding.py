@@ -9,7 +9,13 @@ from dataclasses import dataclass, replace
 from hotupgrade_api.spec import AutoscalingMode, WorkloadRef
 from hotupgrade_operator.features.autoscalers.autoscaler import Autoscaler, held_for, name_of
 from hotupgrade_operator.features.autoscalers.misreadings import Misreading
-from hotupgrade_operator.release.model.actions import on_agents, on_workload
+from hotupgrade_operator.release.model.actions import (
+    AutoscalerAction,
+    HoldAutoscaler,
+    ReleaseAutoscaler,
+    RollBack,
+    StartUpgrade,
+)
 from hotupgrade_operator.release.model.features import AutoscalerReport
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.pods.second_process import has_two_processes
@@ -63,16 +69,16 @@ def with_held_autoscalers(wanted: Wanted, view: AutoscalerView, plan: Plan) -> P
     misread = tuple(each.text for each in view.misread)
     report = AutoscalerReport(view.held, tuple(_problems(view, wanted.spec.workload_ref)), misread)
     plan = replace(plan, autoscalers=report)
-    if any(isinstance(action, on_agents.RollBack) for action in plan.actions):
+    if any(isinstance(action, RollBack) for action in plan.actions):
         return plan
-    starts = any(isinstance(action, on_agents.StartUpgrade) for action in plan.actions)
+    starts = any(isinstance(action, StartUpgrade) for action in plan.actions)
     patches = tuple(_patches(wanted, view, starts or any(map(has_two_processes, wanted.pods))))
     return replace(plan, stages=replace(plan.stages, autoscalers=patches))
 
 
 def _patches(
     wanted: Wanted, view: AutoscalerView, two_processes: bool
-) -> Iterator[on_workload.AutoscalerAction]:
+) -> Iterator[AutoscalerAction]:
     settled = not two_processes and view.quiet_seconds >= SETTLE_SECONDS
     forgotten = settled and view.quiet_seconds >= FORGOTTEN_SECONDS
     for each in view.found:
@@ -82,11 +88,11 @@ def _patches(
         found = each.autoscaler
         kind, name = found.kind, found.metadata.name
         if each.held and (forgotten or not must_hold):
-            yield on_workload.ReleaseAutoscaler(kind, name, found.release())
+            yield ReleaseAutoscaler(kind, name, found.release())
         elif each.held and settled and not found.is_resumed:
-            yield on_workload.ReleaseAutoscaler(kind, name, found.resume() or found.release())
+            yield ReleaseAutoscaler(kind, name, found.resume() or found.release())
         elif must_hold and two_processes and each.may_hold:
-            yield on_workload.HoldAutoscaler(kind, name, found.hold(wanted.seen.name))
+            yield HoldAutoscaler(kind, name, found.hold(wanted.seen.name))
 
 
 def _problems(view: AutoscalerView, ref: WorkloadRef) -> Iterator[str]:

@@ -35,8 +35,7 @@ from hotupgrade_operator.features.network_policies.types import Policy
 from hotupgrade_operator.objects.kube.resource import Watching, not_watching
 from hotupgrade_operator.objects.pod import Pod
 from hotupgrade_operator.release.delivery.checks.prerequisites import gets_no_launcher
-from hotupgrade_operator.release.model.actions.on_agents import StartUpgrade
-from hotupgrade_operator.release.model.actions.on_pods import Enlarge
+from hotupgrade_operator.release.model.actions import Enlarge, StartUpgrade
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.features import NetworkCondition
 from hotupgrade_operator.release.model.observation import UNREAD

@@ -35,8 +35,7 @@ from hotupgrade_operator.features.network_policies.types import (
 )
 from hotupgrade_operator.objects.kube.labels import LabelSelector
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
-from hotupgrade_operator.release.model.actions.on_agents import StartUpgrade
-from hotupgrade_operator.release.model.actions.on_pods import Enlarge
+from hotupgrade_operator.release.model.actions import Enlarge, StartUpgrade
 from hotupgrade_operator.release.model.resolution import BadSource, CheckingSource
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.pods.standing import UNFETCHED, Standing

@@ -13,7 +13,7 @@ from dataclasses import replace
 
 from hotupgrade_operator.features.routes.observed_route import ObservedRoute, TrafficView
 from hotupgrade_operator.objects.kube.json_patch import Patch
-from hotupgrade_operator.release.model.actions.on_workload import MoveTraffic
+from hotupgrade_operator.release.model.actions import MoveTraffic
 from hotupgrade_operator.release.model.features import CANARY, STABLE, UNBOUND, DesiredTraffic
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
 from hotupgrade_operator.release.model.wanted import Wanted

@@ -2,11 +2,7 @@
 
 from dataclasses import dataclass
 
-from hotupgrade_operator.release.model.actions import Action
-from hotupgrade_operator.release.model.actions.on_workload import (
-    ReleaseWorkload,
-    StartRollingUpdate,
-)
+from hotupgrade_operator.release.model.actions import Action, ReleaseWorkload, StartRollingUpdate
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.pods.standing import Standings
 

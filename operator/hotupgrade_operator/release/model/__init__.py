@@ -1,4 +1,4 @@
 """Defines the types of a reconcile, and what can be read from them.
 
-Start with observation.py, memory.py and wanted.py. The package `actions` has what a plan can do.
+Start with observation.py, memory.py and wanted.py. actions.py has what a plan can do.
 """

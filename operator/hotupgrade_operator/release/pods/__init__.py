@@ -2,7 +2,7 @@
 
 health.py          whether a pod is available, and why not
 budget.py          which pods may stop, or be replaced or deleted
-standing.py        where one pod is on its way to a revision; standings.py does that for all
+standing.py        where each pod is on its way to a revision
 stability.py       when a revision becomes the stable one
 second_process.py  whether a pod runs a second process, and whether its limits allow one
 identity.py        signs that two processes would share a pod's identity

@@ -19,8 +19,7 @@ from hotupgrade_operator.release.model.revisions import entry, last_accepted
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.pods.agent_activity import is_failed
 from hotupgrade_operator.release.pods.stability import is_stable
-from hotupgrade_operator.release.pods.standing import Standing, lacked_resources
-from hotupgrade_operator.release.pods.standings import find_standings
+from hotupgrade_operator.release.pods.standing import Standing, find_standings, lacked_resources
 
 
 def caught_up(wanted: Wanted, now: datetime) -> Wanted:

@@ -17,8 +17,11 @@ from hotupgrade_operator.release.model.observation import PodHealth
 from hotupgrade_operator.release.model.resolution import PullingInNewPod
 from hotupgrade_operator.release.model.revisions import REJECTED, Target, entry, stable
 from hotupgrade_operator.release.model.wanted import Release, Wanted
-from hotupgrade_operator.release.pods.standing import Standings
-from hotupgrade_operator.release.pods.standings import find_rollback_standings, find_standings
+from hotupgrade_operator.release.pods.standing import (
+    Standings,
+    find_rollback_standings,
+    find_standings,
+)
 from hotupgrade_operator.release.rollout.pace import steps
 from hotupgrade_operator.release.rollout.rejection import find_rejection
 

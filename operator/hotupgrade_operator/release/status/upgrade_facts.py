@@ -11,7 +11,7 @@ from hotupgrade_api.upgrade_record import Author, Result, UpgradeRecord
 from hotupgrade_operator.objects.kube.timestamps import is_before
 from hotupgrade_operator.objects.template_edit import TEMPLATE
 from hotupgrade_operator.release.delivery.replace.rolling import BEGUN, Replacement
-from hotupgrade_operator.release.model.actions.on_workload import ReleaseWorkload, ReplacePods
+from hotupgrade_operator.release.model.actions import ReleaseWorkload, ReplacePods
 from hotupgrade_operator.release.model.causes import NO_CAUSE, CauseId, Why
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.delivery import Cause

@@ -27,7 +27,11 @@ from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.kube.rollout_rules import RolloutRules
 from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
 from hotupgrade_operator.objects.records.inspection import COPY, InspectionPod, outcome, trial_label
-from hotupgrade_operator.release.model.actions import on_pods, on_workload
+from hotupgrade_operator.release.model.actions import (
+    DeleteShortLivedPod,
+    DeleteStuckPod,
+    TryAgentImage,
+)
 from hotupgrade_operator.release.model.image_source import follows_workload
 from hotupgrade_operator.release.model.observation import InjectionView, Observation, PodObservation
 from hotupgrade_operator.release.model.revisions import entry
@@ -86,27 +90,25 @@ def _after_checks(seen: Observation, now: datetime) -> InjectionStatus:
     return replace(memory, checking=trial, tried_for=view.occasion, tried_at=time)
 
 
-def trial_actions(wanted: Wanted) -> list[on_pods.TryAgentImage | on_pods.DeleteShortLivedPod]:
+def trial_actions(wanted: Wanted) -> list[TryAgentImage | DeleteShortLivedPod]:
     """A trial has a pod for as long as the status names that trial."""
     seen, view, memory = wanted.seen, wanted.seen.injection, wanted.memory.injection
     if seen.left_trial_pods:
-        return [on_pods.DeleteShortLivedPod(name) for name in seen.left_trial_pods]
+        return [DeleteShortLivedPod(name) for name in seen.left_trial_pods]
     is_running = memory.checking == InjectionCheck.TRIAL
     if view and view.trial:
         is_current = is_running and memory.tried_at == seen.memory.injection.tried_at
-        return [] if is_current else [on_pods.DeleteShortLivedPod(view.trial.metadata.name)]
+        return [] if is_current else [DeleteShortLivedPod(view.trial.metadata.name)]
     # A quota may have room only for the pods that inspect the app's image.
     if not (view and is_running) or (view.has_quota and wanted.images.is_busy):
         return []
-    return [on_pods.TryAgentImage(trial_label(seen.uid, memory.tried_at), memory.node)]
+    return [TryAgentImage(trial_label(seen.uid, memory.tried_at), memory.node)]
 
 
-def stuck_pod_deletions(wanted: Wanted) -> list[on_workload.DeleteStuckPod]:
+def stuck_pod_deletions(wanted: Wanted) -> list[DeleteStuckPod]:
     """The status is written first, so the webhook injects nothing into their successors."""
     stuck = stuck_pods(wanted.seen.pods, wanted.seen.injection)
-    return [
-        on_workload.DeleteStuckPod(pod) for pod in stuck if wanted.memory.injection.cannot_start
-    ]
+    return [DeleteStuckPod(pod) for pod in stuck if wanted.memory.injection.cannot_start]
 
 
 def next_check_seconds(wanted: Wanted) -> float | None:

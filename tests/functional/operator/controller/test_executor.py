@@ -24,10 +24,11 @@ from hotupgrade_operator.controller.observe.agent_poller import AgentPoller
 from hotupgrade_operator.controller.short_lived_pods import ShortLivedPods
 from hotupgrade_operator.objects.kube.ownership import TEMPLATE_HASH
 from hotupgrade_operator.objects.records.single_pod import DELETION_COST, is_detached
-from hotupgrade_operator.release.model.actions.on_agents import RollBack, SetPermit
-from hotupgrade_operator.release.model.actions.on_pods import PublishRevision
-from hotupgrade_operator.release.model.actions.on_workload import (
+from hotupgrade_operator.release.model.actions import (
+    PublishRevision,
     ReplaceMissed,
+    RollBack,
+    SetPermit,
     SingleWay,
     StartRollingUpdate,
     StoreVersion,

@@ -25,7 +25,7 @@ from hotupgrade_operator.objects.records.inspection import (
     trial_label,
 )
 from hotupgrade_operator.objects.workload_reader import read_spec
-from hotupgrade_operator.release.model.actions.on_pods import (
+from hotupgrade_operator.release.model.actions import (
     DeleteShortLivedPod,
     InspectImage,
     TryAgentImage,

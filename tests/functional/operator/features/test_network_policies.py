@@ -22,7 +22,7 @@ from hotupgrade_operator.features.network_policies.own_policies import MANAGED_B
 from hotupgrade_operator.features.plan import make_plan
 from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.workload_reader import read_spec
-from hotupgrade_operator.release.model.actions.on_agents import StartUpgrade
+from hotupgrade_operator.release.model.actions import StartUpgrade
 from hotupgrade_operator.release.model.observation import UNREAD, Observation
 from hotupgrade_operator.release.rollout.actions.action_stages import ActionStages
 from hotupgrade_operator.release.rollout.decision import Goal

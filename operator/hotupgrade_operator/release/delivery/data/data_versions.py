@@ -25,11 +25,11 @@ from hotupgrade_api.revision import program_of
 from hotupgrade_api.stop_first import Permit, TouchedData
 from hotupgrade_operator.objects.records.hold import UNTOUCHED
 from hotupgrade_operator.release.delivery.plan_so_far import PlanSoFar
-from hotupgrade_operator.release.model.actions import Action
-from hotupgrade_operator.release.model.actions.on_agents import SetPermit
-from hotupgrade_operator.release.model.actions.on_workload import (
+from hotupgrade_operator.release.model.actions import (
+    Action,
     ReplacePods,
     ReportHold,
+    SetPermit,
     StoreVersion,
 )
 from hotupgrade_operator.release.model.memory import Memory
@@ -37,8 +37,11 @@ from hotupgrade_operator.release.model.metric_results import is_paused
 from hotupgrade_operator.release.model.origin import is_other_release
 from hotupgrade_operator.release.model.revisions import Target, from_history
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
-from hotupgrade_operator.release.pods.standing import Standing, runs_its_image
-from hotupgrade_operator.release.pods.standings import find_rollback_standings
+from hotupgrade_operator.release.pods.standing import (
+    Standing,
+    find_rollback_standings,
+    runs_its_image,
+)
 
 
 class Touch(Enum):

@@ -32,7 +32,7 @@ from hotupgrade_operator.objects.records.revision_labels import REVISION_HASH
 from hotupgrade_operator.release.delivery.checks.table import is_gated
 from hotupgrade_operator.release.delivery.data.data_versions import DataVersions, Touch
 from hotupgrade_operator.release.delivery.replace.wrong_image import restored_in_hold
-from hotupgrade_operator.release.model.actions.on_workload import ReplacePods
+from hotupgrade_operator.release.model.actions import ReplacePods
 from hotupgrade_operator.release.model.condition import DECIDED
 from hotupgrade_operator.release.model.history import without_rejection
 from hotupgrade_operator.release.model.memory import Memory

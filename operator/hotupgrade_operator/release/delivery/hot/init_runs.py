@@ -13,13 +13,13 @@ from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.app_init_containers import Reruns
 from hotupgrade_operator.release.delivery.plan_so_far import PlanSoFar
-from hotupgrade_operator.release.model.actions import Action
-from hotupgrade_operator.release.model.actions.on_agents import StartUpgrade
-from hotupgrade_operator.release.model.actions.on_pods import (
+from hotupgrade_operator.release.model.actions import (
+    Action,
     AddInitContainers,
     ChangeImage,
     ChangeInitImages,
     InitCopy,
+    StartUpgrade,
 )
 from hotupgrade_operator.release.model.image_source import (
     image_source,

@@ -39,9 +39,13 @@ from hotupgrade_operator.release.delivery.hot.whole_image import (
     unique_name,
 )
 from hotupgrade_operator.release.delivery.plan_so_far import PlanSoFar
-from hotupgrade_operator.release.model.actions import Action
-from hotupgrade_operator.release.model.actions.on_agents import StartUpgrade
-from hotupgrade_operator.release.model.actions.on_pods import ChangeImage, CheckImage, TwinAction
+from hotupgrade_operator.release.model.actions import (
+    Action,
+    ChangeImage,
+    CheckImage,
+    StartUpgrade,
+    TwinAction,
+)
 from hotupgrade_operator.release.model.image_source import with_image_digest
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
 from hotupgrade_operator.release.model.revisions import Target

@@ -23,9 +23,7 @@ from hotupgrade_operator.release.delivery.hot.image_comparison import compare
 from hotupgrade_operator.release.delivery.plan_so_far import PlanSoFar
 from hotupgrade_operator.release.delivery.replace import rolling
 from hotupgrade_operator.release.model import resolution
-from hotupgrade_operator.release.model.actions import Action
-from hotupgrade_operator.release.model.actions.on_agents import StartUpgrade
-from hotupgrade_operator.release.model.actions.on_pods import AddImageContainer
+from hotupgrade_operator.release.model.actions import Action, AddImageContainer, StartUpgrade
 from hotupgrade_operator.release.model.app_command import runner
 from hotupgrade_operator.release.model.causes import CauseId, Why
 from hotupgrade_operator.release.model.image_source import copied_source, name_to_pull

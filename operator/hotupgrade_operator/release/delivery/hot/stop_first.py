@@ -26,20 +26,17 @@ from datetime import datetime
 
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.stop_first import GapStatus, Permit, StopFirst
-from hotupgrade_operator.objects.kube.timestamps import (
-    is_before,
-)
+from hotupgrade_operator.objects.kube.timestamps import is_before
 from hotupgrade_operator.release.delivery.checks.table import pod_obstacles
 from hotupgrade_operator.release.delivery.hot import keeper
 from hotupgrade_operator.release.delivery.plan_so_far import PlanSoFar
-from hotupgrade_operator.release.model.actions.on_agents import ReportPeers, SetPermit
+from hotupgrade_operator.release.model.actions import ReportPeers, SetPermit
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.pods.budget import Budget
 from hotupgrade_operator.release.pods.health import is_briefly_unready
 from hotupgrade_operator.release.pods.stability import starts_soon
-from hotupgrade_operator.release.pods.standing import Standing, Standings
-from hotupgrade_operator.release.pods.standings import stable_target
+from hotupgrade_operator.release.pods.standing import Standing, Standings, stable_target
 
 NOT_BEGUN = (Standing.WAITING, Standing.OTHER, Standing.UNREACHABLE)
 BEFORE_START = (PodState.STAGED, PodState.STARTING, PodState.STOPPING, PodState.STOPPED)

@@ -24,12 +24,12 @@ from hotupgrade_operator.release.delivery.hot import keeper, whole_image
 from hotupgrade_operator.release.delivery.hot.image_comparison import no_digest
 from hotupgrade_operator.release.delivery.hot.whole_image import Image
 from hotupgrade_operator.release.delivery.plan_so_far import PlanSoFar
-from hotupgrade_operator.release.model.actions import Action
-from hotupgrade_operator.release.model.actions.on_agents import StartUpgrade
-from hotupgrade_operator.release.model.actions.on_pods import (
+from hotupgrade_operator.release.model.actions import (
+    Action,
     ChangeImage,
     CheckImage,
     RequestCpu,
+    StartUpgrade,
     TwinAction,
 )
 from hotupgrade_operator.release.model.causes import NO_CAUSE

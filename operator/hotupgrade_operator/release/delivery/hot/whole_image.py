@@ -13,7 +13,7 @@ from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.records.image_container import PREFIX, ImageContainer
 from hotupgrade_operator.release.delivery.plan_so_far import PlanSoFar
-from hotupgrade_operator.release.model.actions.on_pods import CheckImage, TwinAction
+from hotupgrade_operator.release.model.actions import CheckImage, TwinAction
 from hotupgrade_operator.release.model.image_source import (
     image_source,
     is_of_repository,
@@ -24,7 +24,7 @@ from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import PodObservation
 from hotupgrade_operator.release.model.revisions import Target, entry
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
-from hotupgrade_operator.release.pods.standings import stable_target
+from hotupgrade_operator.release.pods.standing import stable_target
 
 FRESH_SECONDS = 120.0  # a node removes no image that it pulled more recently (imageMinimumGCAge)
 

@@ -31,7 +31,7 @@ from hotupgrade_operator.release.delivery.replace.next_replacement import (
     rules_of,
 )
 from hotupgrade_operator.release.delivery.replace.rolling import Fallback, Replacement
-from hotupgrade_operator.release.model.actions.on_workload import AttachPods
+from hotupgrade_operator.release.model.actions import AttachPods
 from hotupgrade_operator.release.model.causes import CauseId
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.delivery import Cause

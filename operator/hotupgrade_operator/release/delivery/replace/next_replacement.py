@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from hotupgrade_operator.objects.kube.rollout_rules import RolloutRules
 from hotupgrade_operator.objects.records.single_pod import can_detach
 from hotupgrade_operator.release.delivery.replace import wrong_image
-from hotupgrade_operator.release.model.actions.on_workload import ReplaceMissed, SingleWay
+from hotupgrade_operator.release.model.actions import ReplaceMissed, SingleWay
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.pods.budget import Budget
 

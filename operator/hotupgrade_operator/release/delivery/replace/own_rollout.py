@@ -14,7 +14,7 @@ from hotupgrade_api.analysis_status import ErrorsPhase
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.release.model import history
-from hotupgrade_operator.release.model.actions.on_workload import SettleHold
+from hotupgrade_operator.release.model.actions import SettleHold
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.wanted import Wanted
 

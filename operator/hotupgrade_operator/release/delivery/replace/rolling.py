@@ -24,7 +24,7 @@ from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_sin
 from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.release.delivery.checks.image_process import moved_tag
 from hotupgrade_operator.release.delivery.checks.table import pod_obstacles
-from hotupgrade_operator.release.model.actions.on_workload import ReplaceMissed, StartRollingUpdate
+from hotupgrade_operator.release.model.actions import ReplaceMissed, StartRollingUpdate
 from hotupgrade_operator.release.model.app_command import replaced_path
 from hotupgrade_operator.release.model.causes import CauseId, Why
 from hotupgrade_operator.release.model.condition import Reason
@@ -39,10 +39,11 @@ from hotupgrade_operator.release.pods.standing import (
     IN_FLIGHT,
     Standing,
     Standings,
+    attempt,
     lacked_resources,
+    stable_target,
     waits_in_vain,
 )
-from hotupgrade_operator.release.pods.standings import attempt, stable_target
 
 # A pod may have memory or kernel resources again a moment later.
 MEMORY_TIMEOUT_SECONDS = 60.0

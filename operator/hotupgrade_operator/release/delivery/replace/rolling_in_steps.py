@@ -12,7 +12,7 @@ from hotupgrade_api.revision import program_of
 from hotupgrade_operator.release.delivery.checks.table import pod_obstacles
 from hotupgrade_operator.release.delivery.replace.own_rollout import has_failed
 from hotupgrade_operator.release.delivery.replace.rolling import Fallback, Replacement
-from hotupgrade_operator.release.model.actions.on_workload import ReplacePods
+from hotupgrade_operator.release.model.actions import ReplacePods
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.delivery import Obstacle
 from hotupgrade_operator.release.model.revisions import STABLE, Target

@@ -1,4 +1,4 @@
-"""Turns a decision into actions. model/actions has their types.
+"""Turns a decision into actions. model/actions.py has their types.
 
 action_list.py      collects them. Start here
 pod_commands.py     the commands to agents, with start_upgrade.py and resizes.py

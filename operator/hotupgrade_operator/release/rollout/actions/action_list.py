@@ -17,17 +17,21 @@ from hotupgrade_operator.release.delivery.replace.rolling import (
     after_moved_tag,
     is_reason,
 )
-from hotupgrade_operator.release.model.actions import Action, PodAction
-from hotupgrade_operator.release.model.actions.on_agents import Adopt, PushTrust, SetPermit
-from hotupgrade_operator.release.model.actions.on_pods import PublishRevision
-from hotupgrade_operator.release.model.actions.on_workload import StartRollingUpdate
+from hotupgrade_operator.release.model.actions import (
+    Action,
+    Adopt,
+    PodAction,
+    PublishRevision,
+    PushTrust,
+    SetPermit,
+    StartRollingUpdate,
+)
 from hotupgrade_operator.release.model.features import DesiredTraffic
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.resolution import PullingInNewPod
 from hotupgrade_operator.release.model.revisions import stable
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
-from hotupgrade_operator.release.pods.standing import Standing, Standings
-from hotupgrade_operator.release.pods.standings import find_standings
+from hotupgrade_operator.release.pods.standing import Standing, Standings, find_standings
 from hotupgrade_operator.release.rollout.actions import (
     end_of_hold,
     pod_commands,

@@ -10,21 +10,22 @@ from typing import Self
 
 from hotupgrade_operator.release.delivery.hot.keeper import checks_beside, unused_checks
 from hotupgrade_operator.release.delivery.hot.side_by_side import inspection_waits
-from hotupgrade_operator.release.model.actions import Action, PodAction
-from hotupgrade_operator.release.model.actions.on_agents import RelayFiles, RollBack, SetPermit
-from hotupgrade_operator.release.model.actions.on_pods import (
+from hotupgrade_operator.release.model.actions import (
+    Action,
+    AutoscalerAction,
     CheckImage,
     DeleteShortLivedPod,
-    InspectImage,
-    PublishRevision,
-    ShortLivedPodAction,
-)
-from hotupgrade_operator.release.model.actions.on_workload import (
-    AutoscalerAction,
     DeleteStuckPod,
+    InspectImage,
     MoveTraffic,
+    PodAction,
+    PublishRevision,
+    RelayFiles,
     ReplacePods,
     ReportHold,
+    RollBack,
+    SetPermit,
+    ShortLivedPodAction,
     StoreVersion,
     WorkloadAction,
 )

@@ -13,8 +13,7 @@ from hotupgrade_operator.objects.records.data_version import DataVersion
 from hotupgrade_operator.release.delivery.data import named_version
 from hotupgrade_operator.release.delivery.plan_so_far import PlanSoFar
 from hotupgrade_operator.release.delivery.replace.rolling import token_of_fallback
-from hotupgrade_operator.release.model.actions import Action
-from hotupgrade_operator.release.model.actions.on_workload import StartRollingUpdate, StoreVersion
+from hotupgrade_operator.release.model.actions import Action, StartRollingUpdate, StoreVersion
 from hotupgrade_operator.release.model.image_source import follows_workload
 from hotupgrade_operator.release.model.revisions import Target, stable
 from hotupgrade_operator.release.model.wanted import Wanted

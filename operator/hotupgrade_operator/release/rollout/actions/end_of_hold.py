@@ -12,17 +12,12 @@ from datetime import datetime
 from hotupgrade_api.plain_text import one_line
 from hotupgrade_api.revision import restart_of
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
-from hotupgrade_operator.objects.records.hold import (
-    Hold,
-    HoldEvent,
-    HoldState,
-    next_state,
-)
+from hotupgrade_operator.objects.records.hold import Hold, HoldEvent, HoldState, next_state
 from hotupgrade_operator.release.delivery.checks.image_process import process_change
 from hotupgrade_operator.release.delivery.checks.table import is_gated
 from hotupgrade_operator.release.delivery.hot.side_by_side import PULL_SECONDS
 from hotupgrade_operator.release.delivery.replace import rolling_in_steps, wrong_image
-from hotupgrade_operator.release.model.actions.on_workload import ReleaseWorkload, ReportHold
+from hotupgrade_operator.release.model.actions import ReleaseWorkload, ReportHold
 from hotupgrade_operator.release.model.causes import NO_CAUSE, CauseId, Why
 from hotupgrade_operator.release.model.condition import DECIDED
 from hotupgrade_operator.release.model.image_source import follows_workload

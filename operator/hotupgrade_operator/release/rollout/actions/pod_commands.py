@@ -10,14 +10,17 @@ from hotupgrade_api.pod_state import PodState
 from hotupgrade_operator.objects.kube.timestamps import EPOCH
 from hotupgrade_operator.release.delivery.checks.table import pod_obstacles
 from hotupgrade_operator.release.delivery.hot import stop_first
-from hotupgrade_operator.release.model.actions import PodAction
-from hotupgrade_operator.release.model.actions.on_agents import Promote, RollBack, SetWeight
+from hotupgrade_operator.release.model.actions import PodAction, Promote, RollBack, SetWeight
 from hotupgrade_operator.release.model.delivery import Cause
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
-from hotupgrade_operator.release.pods.standing import Standing, Standings, holds_process
-from hotupgrade_operator.release.pods.standings import stable_target
+from hotupgrade_operator.release.pods.standing import (
+    Standing,
+    Standings,
+    holds_process,
+    stable_target,
+)
 from hotupgrade_operator.release.rollout.actions.resizes import start_with_room
 from hotupgrade_operator.release.rollout.actions.start_upgrade import may_start
 from hotupgrade_operator.release.rollout.pace import pod_counts, surge, users, waves

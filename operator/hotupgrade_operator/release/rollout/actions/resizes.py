@@ -7,9 +7,7 @@ room.
 
 from collections.abc import Iterable
 
-from hotupgrade_operator.release.model.actions import Action
-from hotupgrade_operator.release.model.actions.on_agents import StartUpgrade
-from hotupgrade_operator.release.model.actions.on_pods import Enlarge, GiveBack
+from hotupgrade_operator.release.model.actions import Action, Enlarge, GiveBack, StartUpgrade
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.pods.second_process import can_enlarge, has_two_processes

@@ -12,13 +12,13 @@ from hotupgrade_api.sources import source_id
 from hotupgrade_operator.release.delivery.data.bases import may_apply
 from hotupgrade_operator.release.delivery.data.named_version import is_superseded
 from hotupgrade_operator.release.delivery.replace import rolling
-from hotupgrade_operator.release.model.actions import Action
-from hotupgrade_operator.release.model.actions.on_agents import (
+from hotupgrade_operator.release.model.actions import (
+    Action,
     CheckSource,
     CorrectSource,
     RelayFiles,
+    StartRollingUpdate,
 )
-from hotupgrade_operator.release.model.actions.on_workload import StartRollingUpdate
 from hotupgrade_operator.release.model.observation import PodObservation
 from hotupgrade_operator.release.model.resolution import CheckingSource
 from hotupgrade_operator.release.model.wanted import Wanted

@@ -12,16 +12,19 @@ from hotupgrade_operator.objects.records.image_container import reader_name
 from hotupgrade_operator.release.delivery.checks.image_process import awaits_stop_signal
 from hotupgrade_operator.release.delivery.data import data_versions
 from hotupgrade_operator.release.delivery.hot import keeper, stop_first
-from hotupgrade_operator.release.model.actions import Action
-from hotupgrade_operator.release.model.actions.on_agents import StartUpgrade
-from hotupgrade_operator.release.model.actions.on_pods import AddImageContainer
+from hotupgrade_operator.release.model.actions import Action, AddImageContainer, StartUpgrade
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.revisions import STABLE, Target, entry
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
-from hotupgrade_operator.release.pods.standing import Standing, must_stop_first, uses_own_program
-from hotupgrade_operator.release.pods.standings import attempt, stable_target
+from hotupgrade_operator.release.pods.standing import (
+    Standing,
+    attempt,
+    must_stop_first,
+    stable_target,
+    uses_own_program,
+)
 
 FIRST_PAUSE_SECONDS, MOST_PAUSE_SECONDS = 10.0, 300.0
 STARTABLE = (Standing.WAITING, Standing.FAILED)

@@ -9,8 +9,7 @@ from collections.abc import Mapping, Sequence
 from hotupgrade_api.stop_first import Permit
 from hotupgrade_operator.release.delivery.hot.stop_first import stop_together
 from hotupgrade_operator.release.delivery.replace.rolling_in_steps import unproven
-from hotupgrade_operator.release.model.actions import Action
-from hotupgrade_operator.release.model.actions.on_agents import SetPermit, SetWeight, StartUpgrade
+from hotupgrade_operator.release.model.actions import Action, SetPermit, SetWeight, StartUpgrade
 from hotupgrade_operator.release.model.features import DesiredTraffic
 from hotupgrade_operator.release.model.revisions import Target, stable
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted

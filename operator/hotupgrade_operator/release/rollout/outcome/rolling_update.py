@@ -13,16 +13,13 @@ from datetime import datetime
 
 from msgspec.structs import replace
 
-from hotupgrade_api.resource_status import (
-    RollingUpdate,
-    Rollout,
-)
+from hotupgrade_api.resource_status import RollingUpdate, Rollout
 from hotupgrade_operator.objects.records.hold import HoldState
 from hotupgrade_operator.release.delivery.checks.image_process import moved_tag
 from hotupgrade_operator.release.delivery.checks.table import is_gated
 from hotupgrade_operator.release.delivery.replace import missed_injection, rolling
 from hotupgrade_operator.release.delivery.replace.rolling import Replacement
-from hotupgrade_operator.release.model.actions import on_workload
+from hotupgrade_operator.release.model.actions import ReplaceMissed, StartRollingUpdate
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.revisions import is_rejected
 from hotupgrade_operator.release.model.wanted import Wanted
@@ -144,9 +141,9 @@ def _rollout(wanted: Wanted, plan: Plan, now: datetime) -> Rollout:
     """Includes the rolling update that begins now, because the status is written before it."""
     seen = wanted.seen
     for action in plan.actions:
-        if isinstance(action, on_workload.StartRollingUpdate):
+        if isinstance(action, StartRollingUpdate):
             return rolling.begun(seen.workload, plan.memory.rollout, action.token, now)
-        if isinstance(action, on_workload.ReplaceMissed) and plan.fallback:
+        if isinstance(action, ReplaceMissed) and plan.fallback:
             return missed_injection.begun(plan.memory.rollout, plan.fallback.token, now)
     if missed_injection.has_helped(wanted):
         return Rollout()

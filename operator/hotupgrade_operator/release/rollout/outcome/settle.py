@@ -9,15 +9,13 @@ from datetime import datetime
 from msgspec.structs import replace
 
 from hotupgrade_api.pod_state import PodState
-from hotupgrade_api.resource_status import (
-    Weights,
-)
+from hotupgrade_api.resource_status import Weights
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.release.delivery.data import bases, named_version
 from hotupgrade_operator.release.delivery.data.failed_start import halted_template
 from hotupgrade_operator.release.delivery.hot.keeper import has_check_pods
 from hotupgrade_operator.release.model import history
-from hotupgrade_operator.release.model.actions import on_agents
+from hotupgrade_operator.release.model.actions import StartUpgrade
 from hotupgrade_operator.release.model.image_source import follows_workload, tag_of
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
@@ -123,7 +121,7 @@ def _in_flight(plan: Plan) -> list[str]:
     A pod that tries a revision again is added when it has begun. Until then it reports the earlier
     failure, which would count as a new one.
     """
-    starts = (action for action in plan.actions if isinstance(action, on_agents.StartUpgrade))
+    starts = (action for action in plan.actions if isinstance(action, StartUpgrade))
     begun = {each.pod.uid for each in starts if not reports_failure(each.pod, each.target.revision)}
     return sorted(begun.union(pods_in_flight(plan.memory, plan.standings)))[:MAX_IN_FLIGHT]
 

@@ -12,9 +12,13 @@ from dataclasses import replace
 
 from hotupgrade_api.agent_messages import Progress
 from hotupgrade_api.pod_state import PodState
-from hotupgrade_operator.release.model.actions import Action
-from hotupgrade_operator.release.model.actions.on_agents import Promote, SetWeight, StartUpgrade
-from hotupgrade_operator.release.model.actions.on_pods import Enlarge
+from hotupgrade_operator.release.model.actions import (
+    Action,
+    Enlarge,
+    Promote,
+    SetWeight,
+    StartUpgrade,
+)
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.pods.identity import keeps_connections
 from hotupgrade_operator.release.pods.standing import IN_FLIGHT, Standing, Standings, holds_process

@@ -8,12 +8,7 @@ passed. No release waits for that: the turns go on after the version is stable.
 from collections.abc import Sequence
 
 from hotupgrade_api.agent_messages import Turn
-from hotupgrade_operator.release.model.actions import Action
-from hotupgrade_operator.release.model.actions.on_agents import (
-    AgentCommand,
-    SetWeight,
-    StartUpgrade,
-)
+from hotupgrade_operator.release.model.actions import Action, AgentCommand, SetWeight, StartUpgrade
 from hotupgrade_operator.release.model.wanted import Wanted
 
 LEAST_SECONDS = 2  # for the clients of one pod to connect again

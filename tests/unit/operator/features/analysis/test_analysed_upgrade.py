@@ -11,7 +11,7 @@ from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import Phase
 from hotupgrade_api.strategy import Step
 from hotupgrade_operator.features.analysis.evaluation import Outcome
-from hotupgrade_operator.release.model.actions.on_agents import Promote, RollBack
+from hotupgrade_operator.release.model.actions import Promote, RollBack
 from hotupgrade_operator.release.model.metric_results import PAUSING
 from tests.worlds.analysed_upgrade import FOREVER, INTERVAL, MEASURE, NEW, WINDOW, watched
 

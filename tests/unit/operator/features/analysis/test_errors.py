@@ -22,7 +22,7 @@ from hotupgrade_operator.features.analysis.evaluation import Evaluation, Outcome
 from hotupgrade_operator.features.analysis.request_comparison import Criterion
 from hotupgrade_operator.features.analysis.request_plan import criteria_of, survey_of
 from hotupgrade_operator.features.analysis.validation import analysis_problem
-from hotupgrade_operator.release.model.actions.on_agents import SetWeight
+from hotupgrade_operator.release.model.actions import SetWeight
 from hotupgrade_operator.release.wanted.spec.app_metrics import metrics_search
 from tests.worlds.analysed_upgrade import ERRORS, PROVIDER
 from tests.worlds.counted_world import Counted, no_metrics

@@ -10,8 +10,7 @@ from hotupgrade_api.analysis_status import MetricPhase
 from hotupgrade_api.strategy import Step
 from hotupgrade_operator.features.analysis.evaluation import Outcome
 from hotupgrade_operator.features.analysis.webhook import MAX_BODY_BYTES, MAX_VALUES, judge
-from hotupgrade_operator.release.model.actions.on_agents import StartUpgrade
-from hotupgrade_operator.release.model.actions.on_workload import StartRollingUpdate
+from hotupgrade_operator.release.model.actions import StartRollingUpdate, StartUpgrade
 from tests.worlds.analysed_upgrade import FOREVER, MEASURE, WINDOW, watched
 
 GOOD, BAD, ERROR = Outcome.GOOD, Outcome.BAD, Outcome.ERROR

@@ -9,7 +9,7 @@ from hotupgrade_api.analysis_status import MetricPhase
 from hotupgrade_api.resource_status import Phase
 from hotupgrade_api.strategy import Step, StepAnalysis
 from hotupgrade_operator.features.analysis.evaluation import Outcome
-from hotupgrade_operator.release.model.actions.on_agents import Promote, RollBack
+from hotupgrade_operator.release.model.actions import Promote, RollBack
 from tests.worlds.analysed_upgrade import (
     ERRORS,
     FOREVER,

@@ -18,8 +18,7 @@ from hotupgrade_operator.features.autoscalers.holding import (
     with_held_autoscalers,
 )
 from hotupgrade_operator.features.autoscalers.scaled_object import PAUSED
-from hotupgrade_operator.release.model.actions.on_agents import StartUpgrade
-from hotupgrade_operator.release.model.actions.on_workload import HoldAutoscaler
+from hotupgrade_operator.release.model.actions import HoldAutoscaler, StartUpgrade
 from hotupgrade_operator.release.rollout.actions.action_stages import ActionStages
 from tests.worlds.autoscaled_world import (
     HOLD,

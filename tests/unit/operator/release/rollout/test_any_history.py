@@ -7,13 +7,7 @@ hypothesis looks for a history that breaks a rule, and prints the shortest that 
 import msgspec
 from hypothesis import Phase, settings
 from hypothesis import strategies as st
-from hypothesis.stateful import (
-    RuleBasedStateMachine,
-    initialize,
-    invariant,
-    precondition,
-    rule,
-)
+from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.artifact import Artifact
@@ -22,7 +16,7 @@ from hotupgrade_api.request import Verb
 from hotupgrade_api.revision import revision_of
 from hotupgrade_api.strategy import EarlyStart, Pause, Step, StepAnalysis, Strategy, StrategyType
 from hotupgrade_operator.features.plan import make_plan
-from hotupgrade_operator.release.model.actions.on_agents import StartUpgrade
+from hotupgrade_operator.release.model.actions import StartUpgrade
 from hotupgrade_operator.release.model.revisions import is_rejected
 from hotupgrade_operator.release.rollout import plan
 from hotupgrade_operator.release.rollout.actions.pod_commands import STARTED

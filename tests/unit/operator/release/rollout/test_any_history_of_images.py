@@ -14,10 +14,11 @@ from hotupgrade_api.restart import RestartOn
 from hotupgrade_api.revision import IMAGE_REVISION, program_of
 from hotupgrade_api.stop_first import Permit
 from hotupgrade_api.strategy import EarlyStart, Pause, Step, StepAnalysis, Strategy, StrategyType
-from hotupgrade_operator.release.model.actions.on_agents import SetPermit, StartUpgrade
-from hotupgrade_operator.release.model.actions.on_workload import (
+from hotupgrade_operator.release.model.actions import (
     ReleaseWorkload,
+    SetPermit,
     StartRollingUpdate,
+    StartUpgrade,
     StoreVersion,
 )
 from hotupgrade_operator.release.model.revisions import entry, is_rejected

@@ -5,7 +5,7 @@ from dataclasses import replace
 import msgspec
 
 from hotupgrade_api.strategy import Step, Strategy
-from hotupgrade_operator.release.model.actions.on_agents import Promote
+from hotupgrade_operator.release.model.actions import Promote
 from tests.worlds.stepwise import FOREVER, NEW, WINDOW, run, set_weight, stepwise, weights
 from tests.worlds.world import pod
 

@@ -16,8 +16,7 @@ from hotupgrade_api.strategy import Strategy
 from hotupgrade_operator.features.plan import make_plan
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.objects.workload import Workload
-from hotupgrade_operator.release.model.actions import PodAction
-from hotupgrade_operator.release.model.actions.on_agents import Adopt, PushTrust, StartUpgrade
+from hotupgrade_operator.release.model.actions import Adopt, PodAction, PushTrust, StartUpgrade
 from hotupgrade_operator.release.pods.stability import START_SECONDS
 from hotupgrade_operator.release.rollout.actions import start_upgrade
 from hotupgrade_operator.release.rollout.outcome.settle import settle

@@ -13,8 +13,11 @@ from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.objects.pod import Pod
 from hotupgrade_operator.objects.records.inspection import InspectionPod, trial_label
 from hotupgrade_operator.objects.workload_reader import read_spec
-from hotupgrade_operator.release.model.actions.on_pods import DeleteShortLivedPod, TryAgentImage
-from hotupgrade_operator.release.model.actions.on_workload import DeleteStuckPod
+from hotupgrade_operator.release.model.actions import (
+    DeleteShortLivedPod,
+    DeleteStuckPod,
+    TryAgentImage,
+)
 from hotupgrade_operator.release.model.observation import InjectionView
 from hotupgrade_operator.release.wanted.injection import change_of_app, refusal
 from tests.worlds.followed_image import FOLLOWS, until_it_rolls

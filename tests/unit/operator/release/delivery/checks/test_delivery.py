@@ -23,7 +23,7 @@ from hotupgrade_operator.objects.kube.field_names import changed_fields
 from hotupgrade_operator.objects.workload_reader import read_workload
 from hotupgrade_operator.release.delivery.checks.facts import Facts
 from hotupgrade_operator.release.delivery.checks.table import delivery
-from hotupgrade_operator.release.model.actions.on_agents import Promote, SetWeight, StartUpgrade
+from hotupgrade_operator.release.model.actions import Promote, SetWeight, StartUpgrade
 from hotupgrade_operator.release.model.delivery import Way
 from tests.unit.kubectl.linted import of_text, scanned
 from tests.worlds.examples import facts_of, template_of

@@ -25,8 +25,7 @@ from hotupgrade_operator.objects.records.inspection import InspectionPod, outcom
 from hotupgrade_operator.objects.workload_reader import read_spec
 from hotupgrade_operator.release.delivery.checks.image_process import questions
 from hotupgrade_operator.release.delivery.hot.side_by_side import inspection_waits
-from hotupgrade_operator.release.model.actions.on_agents import StartUpgrade
-from hotupgrade_operator.release.model.actions.on_pods import InspectImage
+from hotupgrade_operator.release.model.actions import InspectImage, StartUpgrade
 from hotupgrade_operator.release.model.image_view import ImageView
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.wanted import ImageFacts

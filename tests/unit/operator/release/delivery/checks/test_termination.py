@@ -8,7 +8,7 @@ from hotupgrade_operator.admission.injection.launcher_command import EXEC
 from hotupgrade_operator.admission.injection.twin_probes import SLEEP
 from hotupgrade_operator.controller.act.agent_commands import upgrade_command
 from hotupgrade_operator.objects.kube.pod_spec import PodSpec
-from hotupgrade_operator.release.model.actions.on_agents import StartUpgrade
+from hotupgrade_operator.release.model.actions import StartUpgrade
 from tests.worlds.world import GOOD, world
 
 IGNORE = Handoff(pod_termination=PodTermination.IGNORE)

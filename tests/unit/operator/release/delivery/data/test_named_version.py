@@ -10,7 +10,7 @@ from hotupgrade_api.launcher_status import Base
 from hotupgrade_api.revision import revision_of
 from hotupgrade_api.spec import NewPods, OnFetchFailure, WorkloadRef
 from hotupgrade_operator.objects.records import data_version
-from hotupgrade_operator.release.model.actions.on_workload import StoreVersion
+from hotupgrade_operator.release.model.actions import StoreVersion
 from hotupgrade_operator.release.model.revisions import entry
 from hotupgrade_operator.release.wanted.recovery import lost_version
 from tests.worlds.rolling import rolled

@@ -10,8 +10,7 @@ from hotupgrade_api.handoff import GoBack
 from hotupgrade_api.revision import revision_of
 from hotupgrade_api.stop_first import Permit
 from hotupgrade_operator.objects.records import running
-from hotupgrade_operator.release.model.actions.on_agents import SetPermit
-from hotupgrade_operator.release.model.actions.on_workload import StoreVersion
+from hotupgrade_operator.release.model.actions import SetPermit, StoreVersion
 from hotupgrade_operator.release.rollout.decision import Goal
 from tests.worlds.followed_image import FOLLOWS
 from tests.worlds.image_world import digest

@@ -24,7 +24,7 @@ from hotupgrade_operator.release.delivery.hot import keeper
 from hotupgrade_operator.release.delivery.hot.keeper import checks_beside, unused_checks
 from hotupgrade_operator.release.delivery.hot.whole_image import FRESH_SECONDS, check_name
 from hotupgrade_operator.release.delivery.plan_so_far import PlanSoFar
-from hotupgrade_operator.release.model.actions.on_pods import ChangeImage, CheckImage
+from hotupgrade_operator.release.model.actions import ChangeImage, CheckImage
 from hotupgrade_operator.release.model.image_view import ImageView
 from hotupgrade_operator.release.pods.standing import Standing
 from hotupgrade_operator.release.status.waits import with_cause

@@ -10,8 +10,7 @@ from hotupgrade_api.strategy import EarlyStart, Strategy, StrategyType
 from hotupgrade_operator.admission.injection.file_containers import comparer, lister
 from hotupgrade_operator.admission.injection.launcher_command import with_launcher
 from hotupgrade_operator.objects.records.image_container import ImageContainer
-from hotupgrade_operator.release.model.actions.on_agents import StartUpgrade
-from hotupgrade_operator.release.model.actions.on_pods import AddImageContainer
+from hotupgrade_operator.release.model.actions import AddImageContainer, StartUpgrade
 from hotupgrade_operator.release.model.resolution import Comparison
 from tests.worlds.followed_image import (
     FOLLOWS,

@@ -22,8 +22,11 @@ from hotupgrade_operator.objects.records.replica_set_templates import can_keep_p
 from hotupgrade_operator.objects.workload_reader import read_workload
 from hotupgrade_operator.release.delivery.checks.facts import Facts
 from hotupgrade_operator.release.delivery.checks.table import delivery
-from hotupgrade_operator.release.model.actions.on_agents import StartUpgrade
-from hotupgrade_operator.release.model.actions.on_pods import AddInitContainers, ChangeInitImages
+from hotupgrade_operator.release.model.actions import (
+    AddInitContainers,
+    ChangeInitImages,
+    StartUpgrade,
+)
 from hotupgrade_operator.release.model.delivery import Cause
 from tests.worlds.admitted_pods import what
 from tests.worlds.examples import facts_of, spec

@@ -19,7 +19,7 @@ from hotupgrade_operator.features.reporting.notice import Notice
 from hotupgrade_operator.objects.kube.pod_template import Hook, Lifecycle, WorkloadSpec
 from hotupgrade_operator.objects.kube.termination import Termination
 from hotupgrade_operator.objects.kube.timestamps import format_time
-from hotupgrade_operator.release.model.actions.on_agents import ReportPeers, SetPermit
+from hotupgrade_operator.release.model.actions import ReportPeers, SetPermit
 from tests.worlds.examples import SECOND, template_of
 from tests.worlds.followed_image import FOLLOWS
 from tests.worlds.stopping_world import (

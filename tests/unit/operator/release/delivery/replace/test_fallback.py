@@ -12,8 +12,7 @@ from hotupgrade_api.strategy import Pause, Step, Strategy, StrategyType
 from hotupgrade_operator.controller.idle import FULL_SECONDS, full_reconcile_seconds
 from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.release.delivery.replace import rolling
-from hotupgrade_operator.release.model.actions.on_agents import StartUpgrade
-from hotupgrade_operator.release.model.actions.on_workload import StartRollingUpdate
+from hotupgrade_operator.release.model.actions import StartRollingUpdate, StartUpgrade
 from tests.worlds.rolling import NEW, not_capable, not_injected, rolled
 from tests.worlds.world import BAD, GOOD, World, pod, spec, world
 

@@ -16,11 +16,7 @@ from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.objects.records.single_pod import is_detached
 from hotupgrade_operator.objects.workload_reader import read_workload
 from hotupgrade_operator.release.delivery.replace.rolling import MOST_TRIES
-from hotupgrade_operator.release.model.actions.on_workload import (
-    AttachPods,
-    ReplaceMissed,
-    SingleWay,
-)
+from hotupgrade_operator.release.model.actions import AttachPods, ReplaceMissed, SingleWay
 from tests.worlds.examples import WORKLOAD
 from tests.worlds.followed_image import FOLLOWS
 from tests.worlds.image_world import image_world

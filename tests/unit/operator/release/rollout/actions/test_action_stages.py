@@ -9,21 +9,35 @@ import pytest
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.stop_first import Permit
 from hotupgrade_operator.objects.records.hold import FREE
-from hotupgrade_operator.release.model.actions import PodAction, on_agents, on_pods, on_workload
+from hotupgrade_operator.release.model.actions import (
+    Adopt,
+    CheckImage,
+    DeleteStuckPod,
+    HoldAutoscaler,
+    MoveTraffic,
+    PodAction,
+    PublishRevision,
+    ReplacePods,
+    ReportHold,
+    RollBack,
+    SetPermit,
+    StoreVersion,
+    WorkloadAction,
+)
 from hotupgrade_operator.release.model.image_view import ImageView
 from hotupgrade_operator.release.rollout.actions.action_stages import in_stages
 from tests.worlds.world import pod, world
 
 WANTED, FIRST, SECOND = world(None).wanted, pod("web-0"), pod("web-1")
 IN_ORDER = (
-    on_workload.HoldAutoscaler("HorizontalPodAutoscaler", "web", {}),
-    on_workload.MoveTraffic(None),
-    on_workload.StoreVersion(("web-0",), goes_back=False),
-    on_workload.ReplacePods((FIRST,)),
-    on_agents.RollBack(SECOND, "1", "r2", "it failed"),
-    on_agents.SetPermit(FIRST, "1", "r2", Permit.START),
-    on_workload.DeleteStuckPod(pod("web-2")),
-    on_pods.PublishRevision(FIRST, "r2", "2.0"),
+    HoldAutoscaler("HorizontalPodAutoscaler", "web", {}),
+    MoveTraffic(None),
+    StoreVersion(("web-0",), goes_back=False),
+    ReplacePods((FIRST,)),
+    RollBack(SECOND, "1", "r2", "it failed"),
+    SetPermit(FIRST, "1", "r2", Permit.START),
+    DeleteStuckPod(pod("web-2")),
+    PublishRevision(FIRST, "r2", "2.0"),
 )
 
 
@@ -32,17 +46,17 @@ def test_order_of_the_stages_does_not_depend_on_who_adds_an_action_first():
 
 
 def test_rollback_does_not_overtake_the_adoption_of_its_pod():
-    planned = (on_agents.Adopt(FIRST), on_agents.RollBack(FIRST, "1", "r2", "it failed"))
+    planned = (Adopt(FIRST), RollBack(FIRST, "1", "r2", "it failed"))
     assert tuple(in_stages(WANTED, planned)) == planned
 
 
 def test_no_pod_is_stopped_or_replaced_after_a_failed_store():
-    stages = in_stages(WANTED, (*IN_ORDER, on_workload.ReportHold("app:2", FREE)))
+    stages = in_stages(WANTED, (*IN_ORDER, ReportHold("app:2", FREE)))
     left_out = {type(each) for each in stages} - set(map(type, stages.after_failed_store()))
-    assert left_out == {on_workload.ReplacePods, on_workload.ReportHold, on_agents.SetPermit}
+    assert left_out == {ReplacePods, ReportHold, SetPermit}
 
 
-@pytest.mark.parametrize("kind", get_args(PodAction | on_workload.WorkloadAction))
+@pytest.mark.parametrize("kind", get_args(PodAction | WorkloadAction))
 def test_every_kind_of_action_has_exactly_one_stage(kind):
     action = kind(*(FIRST if name == "pod" else None for name in kind.__match_args__))
     assert [type(each) for each in in_stages(WANTED, [action])] == [kind]
@@ -52,11 +66,9 @@ def test_every_kind_of_action_has_exactly_one_stage(kind):
 def test_plan_says_whether_a_check_gets_a_pod(may_create_pods):
     seen = replace(WANTED.seen, stored_images=ImageView(enabled=may_create_pods))
     stops_first = msgspec.structs.replace(FIRST, record=InjectionRecord(stop_first=True))
-    (check,) = in_stages(
-        replace(WANTED, seen=seen), [on_pods.CheckImage(stops_first, "c", "app:2")]
-    )
+    (check,) = in_stages(replace(WANTED, seen=seen), [CheckImage(stops_first, "c", "app:2")])
     assert check.beside == may_create_pods
 
 
 def test_deletion_of_a_stuck_pod_does_not_count_in_the_series_of_replacements():
-    assert on_workload.DeleteStuckPod.command != on_workload.ReplacePods.command
+    assert DeleteStuckPod.command != ReplacePods.command

@@ -15,8 +15,7 @@ from hotupgrade_operator.objects.records.enlargement import (
     read_enlargement,
     same_memory,
 )
-from hotupgrade_operator.release.model.actions.on_agents import StartUpgrade
-from hotupgrade_operator.release.model.actions.on_pods import Enlarge, GiveBack
+from hotupgrade_operator.release.model.actions import Enlarge, GiveBack, StartUpgrade
 from tests.worlds.resized_world import MIB, RESIZE, ResizedWorld, container, resized_world
 from tests.worlds.world import BAD, GOOD, NOW, world
 

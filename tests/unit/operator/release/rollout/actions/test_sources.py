@@ -7,25 +7,19 @@ from msgspec import convert
 from msgspec.structs import replace
 
 from hotupgrade_api.agent_messages import BootWait, FailureReason, FetchFailure
-from hotupgrade_api.artifact import (
-    Artifact,
-    HttpSource,
-    PlatformArtifact,
-    SecretRef,
-    Source,
-)
+from hotupgrade_api.artifact import Artifact, HttpSource, PlatformArtifact, SecretRef, Source
 from hotupgrade_api.launcher_status import Base
 from hotupgrade_api.network_policy import NetworkPolicy
 from hotupgrade_api.revision import revision_of
 from hotupgrade_api.sources import source_id
 from hotupgrade_operator.features.network_policies import own_policies
 from hotupgrade_operator.objects.kube.timestamps import format_time
-from hotupgrade_operator.release.model.actions.on_agents import (
+from hotupgrade_operator.release.model.actions import (
     CheckSource,
     CorrectSource,
     RelayFiles,
+    StartRollingUpdate,
 )
-from hotupgrade_operator.release.model.actions.on_workload import StartRollingUpdate
 from hotupgrade_operator.release.model.revisions import stable
 from tests.worlds.examples import GOOD, SECOND, pod, spec
 from tests.worlds.world import World, world

@@ -11,7 +11,7 @@ from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.strategy import EarlyStart, Step, Strategy
 from hotupgrade_operator.controller.act.agent_commands import upgrade_command, weight_request
 from hotupgrade_operator.objects.workload_reader import read_spec
-from hotupgrade_operator.release.model.actions.on_agents import Promote, SetWeight, StartUpgrade
+from hotupgrade_operator.release.model.actions import Promote, SetWeight, StartUpgrade
 from hotupgrade_operator.release.status.shares import wait_left
 from hotupgrade_operator.release.wanted.validation.spec import spec_problem
 from tests.worlds.stepwise import FOREVER, NEW, run, set_pods, weights

@@ -5,7 +5,7 @@ import pytest
 
 from hotupgrade_api.revision import revision_of
 from hotupgrade_api.strategy import Step, Strategy
-from hotupgrade_operator.release.model.actions.on_agents import StartUpgrade
+from hotupgrade_operator.release.model.actions import StartUpgrade
 from hotupgrade_operator.release.rollout.pace.stable_versions import stable_images
 from tests.worlds.followed_image import FOLLOWS
 from tests.worlds.image_world import ImageWorld, digest, image_world

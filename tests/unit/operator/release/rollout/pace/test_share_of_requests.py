@@ -1,7 +1,7 @@
 """Kept connections must not let a step pass for a version that no user has reached."""
 
 from hotupgrade_api.strategy import Step
-from hotupgrade_operator.release.model.actions.on_agents import SetWeight
+from hotupgrade_operator.release.model.actions import SetWeight
 from tests.worlds.mesh_world import mesh_world
 from tests.worlds.stepwise import FOREVER, pause, run, set_pods, set_weight, stepwise
 

@@ -11,7 +11,7 @@ from hotupgrade_api.resource_status import Phase
 from hotupgrade_api.revision import revision_of
 from hotupgrade_api.strategy import Step, Strategy
 from hotupgrade_operator.features.plan import make_plan
-from hotupgrade_operator.release.model.actions.on_agents import RollBack, SetWeight, StartUpgrade
+from hotupgrade_operator.release.model.actions import RollBack, SetWeight, StartUpgrade
 from tests.worlds.examples import SECOND
 from tests.worlds.stepwise import (
     FOREVER,

@@ -12,7 +12,7 @@ from hotupgrade_api.strategy import Strategy
 from hotupgrade_operator.objects.kube.pod_template import Hook
 from hotupgrade_operator.objects.kube.termination import Termination
 from hotupgrade_operator.objects.workload_reader import read_spec
-from hotupgrade_operator.release.model.actions.on_agents import RollBack
+from hotupgrade_operator.release.model.actions import RollBack
 from tests.worlds.world import GOOD, world
 
 EARLY = msgspec.convert({"earlyStart": {}}, Strategy)

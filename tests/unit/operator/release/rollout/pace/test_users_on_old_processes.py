@@ -21,7 +21,7 @@ from hotupgrade_api.pod_connections import PodConnections
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.strategy import Step
 from hotupgrade_operator.features.analysis.evaluation import Outcome
-from hotupgrade_operator.release.model.actions.on_agents import Promote, SetWeight
+from hotupgrade_operator.release.model.actions import Promote, SetWeight
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.wanted import AssessedPod
 from hotupgrade_operator.release.pods.standing import Standing

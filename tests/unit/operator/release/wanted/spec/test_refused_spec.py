@@ -11,7 +11,7 @@ from hotupgrade_api.revision import revision_of
 from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_api.strategy import Pause, Step, StepAnalysis, Strategy, StrategyType
 from hotupgrade_operator.objects.workload import Workload
-from hotupgrade_operator.release.model.actions.on_agents import StartUpgrade
+from hotupgrade_operator.release.model.actions import StartUpgrade
 from hotupgrade_operator.release.rollout.decision import Goal
 from tests.worlds.world import GOOD, World, spec, world
 

@@ -1,0 +1,432 @@
+"""Defines the actions of a plan. release/rollout/actions/action_stages.py decides their order.
+
+`command` is the value of the label `command` in the metric hotupgrade_operator_commands_total.
+Dashboards and alerts of users contain these values, so they stay when a class is renamed.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from enum import Enum
+from typing import ClassVar
+
+from hotupgrade_api.artifact import Artifact
+from hotupgrade_api.launcher_status import Base
+from hotupgrade_api.restart import Configuration
+from hotupgrade_api.stop_first import Permit, StopFirst, TouchedData
+from hotupgrade_operator.objects.kube.json_patch import Patch
+from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.records.data_version import DataVersion
+from hotupgrade_operator.objects.records.hold import UNTOUCHED, Hold
+from hotupgrade_operator.objects.records.inspection import Program, Question
+from hotupgrade_operator.objects.twin_pod import ImageChange
+from hotupgrade_operator.release.model.causes import NO_CAUSE, Why
+from hotupgrade_operator.release.model.observation import PodObservation
+from hotupgrade_operator.release.model.resolution import Comparison
+from hotupgrade_operator.release.model.revisions import Target
+from hotupgrade_operator.release.model.wanted import AssessedPod
+
+
+@dataclass(frozen=True)
+class StartUpgrade:
+    """PUT an upgrade to the pod's agent."""
+
+    command: ClassVar[str] = "StartUpgrade"
+    pod: AssessedPod
+    id: str
+    target: Target
+    hold: bool  # the new process waits for a weight and a promotion
+    configuration: Configuration | None = None
+    stop_first: StopFirst | None = None
+    drains_at_flip: bool = False
+
+
+@dataclass(frozen=True)
+class SetPermit:
+    """PUT how far an upgrade that stops first may go."""
+
+    command: ClassVar[str] = "SetPermit"
+    pod: PodObservation
+    id: str
+    revision: str
+    permit: Permit
+
+
+@dataclass(frozen=True)
+class ReportPeers:
+    """PUT to a pod in its gap whether another pod serves."""
+
+    command: ClassVar[str] = "ReportPeers"
+    pod: PodObservation
+    id: str
+    revision: str
+    serve: bool
+
+
+@dataclass(frozen=True)
+class SetWeight:
+    """PUT the weight of the current step to a pod whose new process is held."""
+
+    command: ClassVar[str] = "SetWeight"
+    pod: PodObservation
+    id: str
+    revision: str
+    weight: int
+    retire: bool = False  # also drain the old process
+    turn: bool = False  # instead: give the turn that the old process awaits
+
+
+@dataclass(frozen=True)
+class Promote:
+    """POST promote: the pod no longer needs its old process."""
+
+    command: ClassVar[str] = "Promote"
+    pod: PodObservation
+    id: str
+    revision: str
+    prove: bool = False  # a probation may come first
+    proven_ports: tuple[int, ...] = ()  # they need none
+
+
+@dataclass(frozen=True)
+class RollBack:
+    """POST a rollback of an upgrade to another revision."""
+
+    command: ClassVar[str] = "TakeBack"
+    pod: PodObservation
+    id: str
+    revision: str
+    message: str
+
+
+@dataclass(frozen=True)
+class CheckSource:
+    """PUT a check: the pod fetches and verifies the artifact's files, and keeps none."""
+
+    command: ClassVar[str] = "CheckSource"
+    pod: PodObservation
+    id: str
+    artifact: Artifact
+
+
+@dataclass(frozen=True)
+class CorrectSource:
+    """PUT another source to a pod that waits for its first version, or a later version."""
+
+    command: ClassVar[str] = "CorrectSource"
+    pod: PodObservation
+    artifact: Artifact
+    base: Base | None = None
+
+
+@dataclass(frozen=True)
+class RelayFiles:
+    """GET the files that a waiting pod needs from the first holder that works, and PUT them."""
+
+    command: ClassVar[str] = "RelayFiles"
+    pod: PodObservation
+    holders: tuple[PodObservation, ...]
+
+
+@dataclass(frozen=True)
+class Adopt:
+    """PUT the owner: the HotUpgrade was created after the pod."""
+
+    command: ClassVar[str] = "Adopt"
+    pod: PodObservation
+
+
+@dataclass(frozen=True)
+class PushTrust:
+    """PUT the CA bundle after a rotation."""
+
+    command: ClassVar[str] = "PushTrust"
+    pod: PodObservation
+
+
+SourceCommand = CheckSource | CorrectSource
+AttemptCommand = SetPermit | ReportPeers | SetWeight | Promote | RollBack
+AgentCommand = StartUpgrade | AttemptCommand | Adopt | PushTrust | SourceCommand
+
+
+@dataclass(frozen=True)
+class PublishRevision:
+    """Label and annotate the pod with what it runs. image, named_version: None if that annotation
+    stays."""
+
+    command: ClassVar[str] = "PublishRevision"
+    pod: PodObservation
+    revision: str
+    version: str
+    image: str | None = None
+    named_version: str | None = None
+
+
+@dataclass(frozen=True)
+class AddImageContainer:
+    """PATCH an ephemeral container with the image into the pod. It copies the path to the pod's
+    store, or only checks it if `copy` is empty. runner: the program that runs a folder. followed:
+    it copies as the app's user. comparison: it compares the images instead. settings: it reads
+    the values of ConfigMaps and Secrets instead, and stores them with this name."""
+
+    command: ClassVar[str] = "AddImageContainer"
+    pod: PodObservation
+    name: str
+    image: str
+    path: str
+    copy: str = ""
+    runner: str = ""
+    followed: bool = False
+    comparison: Comparison | None = None
+    settings: str = ""
+
+
+@dataclass(frozen=True)
+class InitCopy:
+    """An ephemeral container that is like the init container `of`, except for its image."""
+
+    name: str
+    of: str
+    image: str
+
+
+@dataclass(frozen=True)
+class AddInitContainers:
+    """PATCH ephemeral containers into the pod that run init containers again."""
+
+    command: ClassVar[str] = "AddImageContainer"
+    pod: PodObservation
+    copies: tuple[InitCopy, ...]
+
+
+@dataclass(frozen=True)
+class ChangeInitImages:
+    """PATCH the images of init containers, by name. Only a new sandbox runs them."""
+
+    command: ClassVar[str] = "ChangeImage"
+    pod: PodObservation
+    images: Mapping[str, str]
+
+
+@dataclass(frozen=True)
+class CheckImage:
+    """Pull the image, and check that the app's container could start with it: in an ephemeral
+    container, or, if `beside` is set, in a short-lived pod on the same node."""
+
+    command: ClassVar[str] = "CheckImage"
+    pod: PodObservation
+    name: str
+    image: str
+    beside: bool = False
+
+
+@dataclass(frozen=True)
+class ChangeImage:
+    """PATCH the image of the twin or of the app's container, whichever is idle."""
+
+    command: ClassVar[str] = "ChangeImage"
+    pod: PodObservation
+    change: ImageChange
+    init_containers: tuple[str, ...] = ()  # that get the image in the same write
+
+
+@dataclass(frozen=True)
+class RequestCpu:
+    """PATCH the CPU requests of the app's container and its twin, by name. Their sum stays."""
+
+    command: ClassVar[str] = "RequestCpu"
+    pod: PodObservation
+    millicores: Mapping[str, int]
+
+
+@dataclass(frozen=True)
+class Enlarge:
+    """PATCH the container's memory limit, so that there is room for the process of the target."""
+
+    command: ClassVar[str] = "Enlarge"
+    pod: PodObservation
+    target: Target
+    limit_bytes: int
+
+
+@dataclass(frozen=True)
+class GiveBack:
+    """PATCH the container's original memory. refused: why it could not be enlarged; empty if it
+    was."""
+
+    command: ClassVar[str] = "GiveBack"
+    pod: PodObservation
+    refused: str
+
+
+@dataclass(frozen=True)
+class InspectImage:
+    """POST a short-lived pod that reports on an image. program: the result of the first one."""
+
+    command: ClassVar[str] = "InspectImage"
+    asked: Question
+    program: Program | None = None
+
+
+@dataclass(frozen=True)
+class TryAgentImage:
+    """POST the short-lived pod of a trial. node: empty if any node will do."""
+
+    command: ClassVar[str] = "TryAgentImage"
+    label: str
+    node: str
+
+
+@dataclass(frozen=True)
+class DeleteShortLivedPod:
+    command: ClassVar[str] = "DeleteShortLivedPod"
+    name: str
+
+
+TwinAction = CheckImage | ChangeImage | RequestCpu
+PodChange = (
+    TwinAction | AddImageContainer | AddInitContainers | ChangeInitImages | Enlarge | GiveBack
+)
+ShortLivedPodAction = InspectImage | TryAgentImage | DeleteShortLivedPod
+
+
+@dataclass(frozen=True)
+class StartRollingUpdate:
+    """PATCH the pod template's annotation, so that the workload replaces its pods."""
+
+    command: ClassVar[str] = "Roll"
+    token: str
+
+
+@dataclass(frozen=True)
+class ReplacePods:
+    """DELETE these pods while the rollout is held. Without any, scale the ReplicaSets of a
+    Deployment towards the hold's number of new pods."""
+
+    command: ClassVar[str] = "ReplacePods"
+    pods: tuple[PodObservation, ...] = ()
+
+
+class SingleWay(Enum):
+    """How a workload comes to replace one pod. objects/records/single_pod.py describes the first
+    two."""
+
+    OUTDATE = "label as outdated"
+    DETACH = "detach"
+    DELETE = "delete"
+
+
+@dataclass(frozen=True)
+class ReplaceMissed:
+    """PATCH or DELETE these pods, which missed their injection, so that they are replaced."""
+
+    command: ClassVar[str] = "ReplacePods"
+    pods: tuple[PodObservation, ...]
+    way: SingleWay
+
+
+@dataclass(frozen=True)
+class AttachPods:
+    """PATCH these detached pods, so that their ReplicaSet adopts them again."""
+
+    command: ClassVar[str] = "ReplacePods"
+    pods: tuple[PodObservation, ...]
+
+
+@dataclass(frozen=True)
+class DeleteStuckPod:
+    """DELETE a pod that cannot start with its injection. The next one is created without it."""
+
+    command: ClassVar[str] = "DeleteStuckPod"
+    pod: PodObservation
+
+
+@dataclass(frozen=True)
+class StoreVersion:
+    """Makes the objects from which a held workload would create these pods again lead to the held
+    version, or to the good one. touched: for the hold, as the same plan writes it to the status.
+    Named versions have no hold: then it only writes `named`, and None removes that."""
+
+    command: ClassVar[str] = "StoreVersion"
+    pods: tuple[str, ...]
+    goes_back: bool
+    touched: TouchedData = UNTOUCHED
+    of_hold: bool = True
+    named: DataVersion | None = None
+    guards_data: bool = True  # no pod stops if the write fails
+
+
+@dataclass(frozen=True)
+class ReleaseWorkload:
+    """PATCH a held workload, so that its controller goes on. upgraded: its pods run the new
+    template's program; its controller learns that first, so that no pod is replaced."""
+
+    command: ClassVar[str] = "ReleaseWorkload"
+    upgraded: bool
+    why: Why = field(default=NO_CAUSE, compare=False)  # pods are replaced; only for the history
+    # Its controller must replace these, whichever template the workload gets next.
+    outdated: tuple[PodObservation, ...] = field(default=(), compare=False)
+
+
+@dataclass(frozen=True)
+class SettleHold:
+    """PATCH a workload, so that its prepared hold begins, or else is removed."""
+
+    command: ClassVar[str] = "SettleHold"
+    begins: bool
+
+
+@dataclass(frozen=True)
+class ReportHold:
+    """PATCH the state of the hold of this image into the workload, whose status then shows it."""
+
+    command: ClassVar[str] = "ReportHold"
+    image: str
+    hold: Hold
+
+
+@dataclass(frozen=True)
+class MoveTraffic:
+    """PATCH a route's weights, or the selector of its Services or subsets."""
+
+    command: ClassVar[str] = "MoveTraffic"
+    patch: Patch
+
+
+@dataclass(frozen=True)
+class HoldAutoscaler:
+    """PATCH an autoscaler, so that it does not scale while pods have two processes."""
+
+    command: ClassVar[str] = "HoldAutoscaler"
+    kind: str
+    name: str
+    patch: Object
+
+
+@dataclass(frozen=True)
+class ReleaseAutoscaler:
+    """PATCH a held autoscaler, so that it scales again."""
+
+    command: ClassVar[str] = "ReleaseAutoscaler"
+    kind: str
+    name: str
+    patch: Object
+
+
+AutoscalerAction = HoldAutoscaler | ReleaseAutoscaler
+WorkloadAction = (
+    StartRollingUpdate
+    | ReplacePods
+    | ReplaceMissed
+    | AttachPods
+    | DeleteStuckPod
+    | StoreVersion
+    | ReleaseWorkload
+    | SettleHold
+    | ReportHold
+    | MoveTraffic
+    | AutoscalerAction
+)
+
+
+PodAction = AgentCommand | PodChange | PublishRevision
+Action = PodAction | WorkloadAction | ShortLivedPodAction | RelayFiles
