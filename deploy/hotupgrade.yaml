@@ -19,9 +19,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 value: 1000000000
 description: For the operator of hotupgrade, without which some pods cannot be created.
 
@@ -37,9 +37,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   podSelector:
     matchLabels:
@@ -81,9 +81,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   maxUnavailable: 1  # not minAvailable, which would block the drain of a node if there is one replica
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -105,9 +105,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 automountServiceAccountToken: false  # the pods of the Deployment enable it
 
 ---
@@ -2826,9 +2826,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 rules:
 - apiGroups: [hotupgrade.io]
   resources: [hotupgrades]
@@ -2927,9 +2927,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -2953,9 +2953,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-view: "true"
@@ -2978,9 +2978,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -3002,9 +3002,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 rules:
 - apiGroups: [""]
   resources: [secrets]
@@ -3041,9 +3041,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -3065,9 +3065,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   selector:
     app.kubernetes.io/name: "hotupgrade"
@@ -3095,9 +3095,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   replicas: 2
   revisionHistoryLimit: 3
@@ -3119,9 +3119,9 @@ spec:
         app.kubernetes.io/instance: "hotupgrade"
         app.kubernetes.io/component: operator
         app.kubernetes.io/part-of: hotupgrade
-        app.kubernetes.io/version: "0.4.0"
+        app.kubernetes.io/version: "0.5.0"
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: hotupgrade-0.4.0
+        helm.sh/chart: hotupgrade-0.5.0
       annotations:
         consul.hashicorp.com/connect-inject: "false"
         linkerd.io/inject: disabled
@@ -3148,7 +3148,7 @@ spec:
         matchLabelKeys: [pod-template-hash]
       containers:
       - name: operator
-        image: "registry.example.com/hotupgrade/operator:0.4.0"
+        image: "registry.example.com/hotupgrade/operator:0.5.0"
         env:
         - name: HOTUPGRADE_OPERATOR_NAMESPACE
           valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
@@ -3157,7 +3157,7 @@ spec:
         - name: HOTUPGRADE_OPERATOR_POD_LABELS
           value: app.kubernetes.io/name=hotupgrade,app.kubernetes.io/instance=hotupgrade,app.kubernetes.io/component=operator
         - name: HOTUPGRADE_OPERATOR_AGENT_IMAGE
-          value: "registry.example.com/hotupgrade/agent:0.4.0"
+          value: "registry.example.com/hotupgrade/agent:0.5.0"
         - name: HOTUPGRADE_OPERATOR_AGENT_PULL_POLICY
           value: IfNotPresent
         - name: HOTUPGRADE_OPERATOR_AGENT_PULL_SECRETS
@@ -3262,9 +3262,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
   annotations:
     # Otherwise AKS edits each namespaceSelector, and Helm 4 reports a conflict at the next upgrade.
     admissions.enforcer/disabled: "true"
@@ -3454,9 +3454,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -3513,9 +3513,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -3671,9 +3671,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -3740,9 +3740,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -3787,9 +3787,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   failurePolicy: Ignore  # the pods of other workloads must also start without the CRD
   paramKind: {apiVersion: hotupgrade.io/v1alpha1, kind: HotUpgrade}
@@ -3853,9 +3853,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -3985,9 +3985,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4129,9 +4129,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4185,9 +4185,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4285,9 +4285,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4394,9 +4394,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4474,9 +4474,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4529,9 +4529,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4596,9 +4596,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4680,9 +4680,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4745,9 +4745,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4812,9 +4812,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4855,9 +4855,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   failurePolicy: Ignore  # an error must not keep the pods of other workloads from starting
   paramKind: {apiVersion: apps/v1, kind: Deployment}
@@ -4928,9 +4928,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   failurePolicy: Ignore  # an error must not keep the pods of other workloads from starting
   paramKind: {apiVersion: apps/v1, kind: ReplicaSet}
@@ -5000,9 +5000,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   failurePolicy: Ignore  # an error must not keep the pods of other workloads from starting
   paramKind: {apiVersion: apps/v1, kind: StatefulSet}
@@ -5071,9 +5071,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   failurePolicy: Ignore  # an error must not keep the pods of other workloads from starting
   paramKind: {apiVersion: apps/v1, kind: DaemonSet}
@@ -5140,9 +5140,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   failurePolicy: Ignore
   paramKind: {apiVersion: apps/v1, kind: Deployment}
@@ -5167,9 +5167,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   failurePolicy: Ignore
   paramKind: {apiVersion: apps/v1, kind: ReplicaSet}
@@ -5194,9 +5194,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   failurePolicy: Ignore
   paramKind: {apiVersion: apps/v1, kind: StatefulSet}
@@ -5221,9 +5221,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   failurePolicy: Ignore
   paramKind: {apiVersion: apps/v1, kind: DaemonSet}
@@ -5249,9 +5249,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -5305,9 +5305,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   policyName: hotupgrade-analysis-authors
   validationActions: [Deny, Audit]
@@ -5323,9 +5323,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   policyName: hotupgrade-authors
   validationActions: [Deny, Audit]
@@ -5341,9 +5341,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   policyName: hotupgrade-operator-horizontal-pod-autoscalers
   validationActions: [Deny, Audit]
@@ -5359,9 +5359,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   policyName: hotupgrade-operator-scaled-objects
   validationActions: [Deny, Audit]
@@ -5377,9 +5377,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   policyName: hotupgrade-operator-data
   validationActions: [Deny, Audit]
@@ -5398,9 +5398,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   policyName: hotupgrade-operator-images
   validationActions: [Deny, Audit]
@@ -5416,9 +5416,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   policyName: hotupgrade-operator-inspections
   validationActions: [Deny, Audit]
@@ -5434,9 +5434,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   policyName: hotupgrade-operator-network-policies
   validationActions: [Deny, Audit]
@@ -5452,9 +5452,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   policyName: hotupgrade-operator-pods
   validationActions: [Deny, Audit]
@@ -5470,9 +5470,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   policyName: hotupgrade-operator-workloads
   validationActions: [Deny, Audit]
@@ -5488,9 +5488,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   policyName: hotupgrade-operator-replica-sets
   validationActions: [Deny, Audit]
@@ -5506,9 +5506,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   policyName: hotupgrade-operator-resize
   validationActions: [Deny, Audit]
@@ -5524,9 +5524,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   policyName: hotupgrade-operator-virtual-services
   validationActions: [Deny, Audit]
@@ -5542,9 +5542,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   policyName: hotupgrade-operator-destination-rules
   validationActions: [Deny, Audit]
@@ -5560,9 +5560,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   policyName: hotupgrade-operator-http-routes
   validationActions: [Deny, Audit]
@@ -5578,9 +5578,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   policyName: hotupgrade-operator-services
   validationActions: [Deny, Audit]
@@ -5596,9 +5596,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   policyName: hotupgrade-operator-secrets
   validationActions: [Deny, Audit]
@@ -5614,9 +5614,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   policyName: hotupgrade-operator-deployment-version
   validationActions: [Deny, Audit]
@@ -5635,9 +5635,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   policyName: hotupgrade-operator-replicaset-version
   validationActions: [Deny, Audit]
@@ -5658,9 +5658,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   policyName: hotupgrade-operator-statefulset-version
   validationActions: [Deny, Audit]
@@ -5679,9 +5679,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   policyName: hotupgrade-operator-daemonset-version
   validationActions: [Deny, Audit]
@@ -5701,9 +5701,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   policyName: hotupgrade-watch-deployment.hotupgrade.hotupgrade-system
   validationActions: [Audit]
@@ -5720,9 +5720,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   policyName: hotupgrade-watch-replicaset.hotupgrade.hotupgrade-system
   validationActions: [Audit]
@@ -5739,9 +5739,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   policyName: hotupgrade-watch-statefulset.hotupgrade.hotupgrade-system
   validationActions: [Audit]
@@ -5758,9 +5758,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   policyName: hotupgrade-watch-daemonset.hotupgrade.hotupgrade-system
   validationActions: [Audit]
@@ -5776,9 +5776,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.4.0
+    helm.sh/chart: hotupgrade-0.5.0
 spec:
   policyName: hotupgrade-operator-webhook
   validationActions: [Deny, Audit]

@@ -2,12 +2,12 @@
 
 import ssl
 from concurrent.futures import ThreadPoolExecutor
-from importlib.metadata import version
 from pathlib import Path
 
 import pytest
 
 from hotupgrade_agent.certificate import make_pem
+from hotupgrade_api.program_version import VERSION
 from tests.functional.agent.agent_process import POD_UID, Pod
 from tests.functional.agent.app_pod import AppPod
 from tests.functional.agent.artifact_server import Artifacts
@@ -26,8 +26,8 @@ def test_command_for_another_pod_is_refused(pod: AppPod, artifacts: Artifacts) -
     assert (status, answer["code"]) == (409, "WrongTarget")
 
 
-def test_agent_reports_the_installed_version(pod: AppPod) -> None:
-    assert pod.status()["agentVersion"] == version("hotupgrade")
+def test_agent_reports_its_version(pod: AppPod) -> None:
+    assert pod.status()["agentVersion"] == VERSION
 
 
 def test_client_without_the_operators_certificate_is_refused(tmp_path: Path) -> None:
