@@ -12,7 +12,7 @@ from hotupgrade_api.strategy import Step
 from hotupgrade_operator.features.analysis.evaluation import STABLE, UPDATE
 from hotupgrade_operator.features.analysis.queries import VARIABLES
 from hotupgrade_operator.features.analysis.validation import analysis_problem
-from hotupgrade_operator.release.wanted.validation.spec import spec_problem
+from hotupgrade_operator.release.wanted.validation import spec_problem
 from tests.unit.kubectl.linted import of_text
 from tests.worlds.world import GOOD, spec
 

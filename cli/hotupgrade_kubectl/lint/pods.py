@@ -33,8 +33,8 @@ def checked(hot_upgrade: Document, spec: WrittenSpec, rest: Index) -> list[Findi
     ref = spec.workload_ref
     group = ref.api_version.rpartition("/")[0]
     workload = rest.find(group, ref.kind, hot_upgrade.namespace, ref.name)
-    if why := manifests.workload_rules.kind_problem(ref):
-        remedy = f"must be {manifests.workload_rules.WORKLOADS}"
+    if why := manifests.validation.kind_problem(ref):
+        remedy = f"must be {manifests.validation.WORKLOADS}"
         return [hot_upgrade.finding(("spec", "workloadRef", "kind"), why, remedy)]
     if workload is None:
         names = ", ".join(rest.names(group, ref.kind)[:MOST_NAMES])
@@ -155,10 +155,10 @@ def _label(hot_upgrade: Document, workload: Document, template: Template) -> lis
 def _replaces(hot_upgrade: Document, app: objects.Container, spec: WrittenSpec) -> list[Finding]:
     """Otherwise only the launcher would report it, when the upgrade starts."""
     words = app.environment.words([*(app.command or spec.command), *app.args])
-    if spec.artifact is None or manifests.workload_rules.can_replace(spec.artifact, words):
+    if spec.artifact is None or manifests.validation.can_replace(spec.artifact, words):
         return []
     message = f"{spec.artifact.replaces!r} is not a word of the container's command {words}"
-    variable = manifests.workload_rules.ARTIFACT_VARIABLE
+    variable = manifests.validation.ARTIFACT_VARIABLE
     remedy = f"must be one of its words, or use ${variable} in a shell command"
     return [hot_upgrade.finding(("spec", "artifact", "replaces"), message, remedy)]
 

@@ -27,7 +27,7 @@ from hotupgrade_operator.release.delivery.checks.facts import Facts
 from hotupgrade_operator.release.delivery.checks.table import delivery
 from hotupgrade_operator.release.model.condition import ConditionType
 from hotupgrade_operator.release.wanted.spec.defaults import with_defaults
-from hotupgrade_operator.release.wanted.validation.spec import spec_problem
+from hotupgrade_operator.release.wanted.validation import spec_problem
 from hotupgrade_operator.runtime.settings import Settings
 
 log = logging.getLogger("hotupgrade.operator")

@@ -45,8 +45,7 @@ from hotupgrade_operator.release.wanted.recovery import lost_version
 from hotupgrade_operator.release.wanted.spec import same_apply
 from hotupgrade_operator.release.wanted.spec.defaults import with_defaults
 from hotupgrade_operator.release.wanted.spec.spec_in_force import accepted_spec
-from hotupgrade_operator.release.wanted.validation.spec import spec_problem
-from hotupgrade_operator.release.wanted.validation.workload import workload_problem
+from hotupgrade_operator.release.wanted.validation import spec_problem, workload_problem
 from hotupgrade_operator.runtime.settings import Settings
 from hotupgrade_operator.runtime.tasks import SharedCalls
 

@@ -41,9 +41,9 @@ from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.wanted import ImageFacts
 from hotupgrade_operator.release.pods.identity import BY_PORT, KUBERNETES
 from hotupgrade_operator.release.status.preflight import template_findings
+from hotupgrade_operator.release.wanted import validation
 from hotupgrade_operator.release.wanted.drift import missing_launcher
 from hotupgrade_operator.release.wanted.spec.defaults import with_defaults
-from hotupgrade_operator.release.wanted.validation import workload as workload_rules
 
 NO_STATUS = HotUpgradeStatus()
 

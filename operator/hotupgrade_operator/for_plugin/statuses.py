@@ -25,7 +25,7 @@ from hotupgrade_operator.release.rollout.requests import MOST_CHARACTERS, handle
 from hotupgrade_operator.release.status import upgrade_records
 from hotupgrade_operator.release.wanted.spec.defaults import with_defaults
 from hotupgrade_operator.release.wanted.spec.spec_in_force import accepted_spec
-from hotupgrade_operator.release.wanted.validation.spec import decode_problem
+from hotupgrade_operator.release.wanted.validation import decode_problem
 
 
 def why_refused(  # noqa: PLR0913

@@ -31,8 +31,11 @@ from hotupgrade_operator.objects.kube.labels import is_key, is_value
 from hotupgrade_operator.objects.kube.quantity import parse_quantity
 from hotupgrade_operator.objects.records.image_container import pull_problem
 from hotupgrade_operator.release.model.image_source import name_with_digest
-from hotupgrade_operator.release.wanted.validation.artifact import is_folder_path, is_object_name
-from hotupgrade_operator.release.wanted.validation.spec import activation_problem
+from hotupgrade_operator.release.wanted.validation import (
+    activation_problems,
+    is_folder_path,
+    is_object_name,
+)
 from hotupgrade_operator.runtime import allowed_requests
 
 MB = 1 << 20
@@ -116,7 +119,7 @@ def refused(read: Callable[[str], object], text: str) -> bool:
 
 
 def listens(address: str) -> str:
-    return activation_problem(Activation(listen=[ListenSocket(name="a", address=address)]))
+    return [*activation_problems(Activation(listen=[ListenSocket(name="a", address=address)]))]
 
 
 # By name: a function that reads text, and parts that its patterns could match in many ways.

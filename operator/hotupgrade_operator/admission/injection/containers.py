@@ -21,7 +21,7 @@ from hotupgrade_operator.objects.kube import openshift, service_mesh
 from hotupgrade_operator.objects.kube.env_expansion import literal
 from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.records import running
-from hotupgrade_operator.release.wanted.validation.artifact import is_object_name
+from hotupgrade_operator.release.wanted.validation import is_object_name
 
 TOKEN_SECONDS = 3600
 BOOT = ("hotupgrade-agent", "boot")

@@ -16,7 +16,7 @@ from hotupgrade_operator.objects.kube.env_expansion import literal
 from hotupgrade_operator.objects.kube.pod_spec import GATE
 from hotupgrade_operator.objects.kube.pod_template import PROBES
 from hotupgrade_operator.objects.kube.resource import Object
-from hotupgrade_operator.release.wanted.validation.spec import activation_problem, restart_epoch
+from hotupgrade_operator.release.wanted.validation import activation_problems, restart_epoch
 
 RUN, END = (f"{layout.STORE_PATH}/{LAUNCHER}", "run"), "--"  # the launcher's options are between
 # Before the command of a hook. A launcher that does not respond must not make it fail.
@@ -98,7 +98,7 @@ def _options(spec: HotUpgradeSpec, words: Collection[str]) -> list[str]:
 
 
 def _activation_options(activation: Activation | None) -> list[str]:
-    if activation is None or activation_problem(activation):
+    if activation is None or any(activation_problems(activation)):
         return []
     options = ["--mode", Mode.ACTIVATION.value, "--ready", activation.readiness.value.lower()]
     for socket in activation.listen:

@@ -43,7 +43,7 @@ from hotupgrade_operator.release.wanted.spec.defaults import (
     with_defaults,
 )
 from hotupgrade_operator.release.wanted.spec.spec_in_force import accepted_spec
-from hotupgrade_operator.release.wanted.validation.spec import decode_problem
+from hotupgrade_operator.release.wanted.validation import decode_problem
 
 
 class Observer:

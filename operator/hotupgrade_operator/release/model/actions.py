@@ -41,60 +41,54 @@ class StartUpgrade:
 
 
 @dataclass(frozen=True)
-class SetPermit:
-    """PUT how far an upgrade that stops first may go."""
+class _ToUpgrade:
+    """These commands apply only to the pod's upgrade with this ID and revision."""
 
-    command: ClassVar[str] = "SetPermit"
     pod: PodObservation
     id: str
     revision: str
+
+
+@dataclass(frozen=True)
+class SetPermit(_ToUpgrade):
+    """PUT how far an upgrade that stops first may go."""
+
+    command: ClassVar[str] = "SetPermit"
     permit: Permit
 
 
 @dataclass(frozen=True)
-class ReportPeers:
+class ReportPeers(_ToUpgrade):
     """PUT to a pod in its gap whether another pod serves."""
 
     command: ClassVar[str] = "ReportPeers"
-    pod: PodObservation
-    id: str
-    revision: str
     serve: bool
 
 
 @dataclass(frozen=True)
-class SetWeight:
+class SetWeight(_ToUpgrade):
     """PUT the weight of the current step to a pod whose new process is held."""
 
     command: ClassVar[str] = "SetWeight"
-    pod: PodObservation
-    id: str
-    revision: str
     weight: int
     retire: bool = False  # also drain the old process
     turn: bool = False  # instead: give the turn that the old process awaits
 
 
 @dataclass(frozen=True)
-class Promote:
+class Promote(_ToUpgrade):
     """POST promote: the pod no longer needs its old process."""
 
     command: ClassVar[str] = "Promote"
-    pod: PodObservation
-    id: str
-    revision: str
     prove: bool = False  # a probation may come first
     proven_ports: tuple[int, ...] = ()  # they need none
 
 
 @dataclass(frozen=True)
-class RollBack:
+class RollBack(_ToUpgrade):
     """POST a rollback of an upgrade to another revision."""
 
     command: ClassVar[str] = "TakeBack"
-    pod: PodObservation
-    id: str
-    revision: str
     message: str
 
 
@@ -143,9 +137,8 @@ class PushTrust:
     pod: PodObservation
 
 
-SourceCommand = CheckSource | CorrectSource
 AttemptCommand = SetPermit | ReportPeers | SetWeight | Promote | RollBack
-AgentCommand = StartUpgrade | AttemptCommand | Adopt | PushTrust | SourceCommand
+AgentCommand = StartUpgrade | AttemptCommand | Adopt | PushTrust | CheckSource | CorrectSource
 
 
 @dataclass(frozen=True)

@@ -4,7 +4,7 @@ import re
 
 from msgspec.structs import replace
 
-from hotupgrade_api.artifact import Artifact, OciScope, OciSource, is_whole_image
+from hotupgrade_api.artifact import Artifact, OciScope, OciSource, Source, is_whole_image
 from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.image_status import ResolvedImage
 from hotupgrade_api.spec import WorkloadRef
@@ -27,18 +27,22 @@ def follows_workload(artifact: Artifact | None) -> bool:
     return followed_scope(artifact) is not None
 
 
+def with_image_source(artifact: Artifact | None, **changes: object) -> Artifact | None:
+    """Changes these fields of source.oci. An artifact that comes from no image stays as it is."""
+    if artifact is None or (source := image_source(artifact)) is None:
+        return artifact
+    return replace(artifact, source=Source(oci=replace(source, **changes)))
+
+
 def with_digest(artifact: Artifact | None, image: ResolvedImage) -> Artifact | None:
     """Puts the image's digest in place of its tag, which names the version if nothing else does. An
     artifact that comes from no image, or from another ref or path, stays as it is."""
     source = image_source(artifact)
-    if artifact is None or artifact.source is None or source is None:
+    if artifact is None or source is None or not is_resolved(source, image):
         return artifact
-    if not is_resolved(source, image):
-        return artifact
-    pinned = replace(source, ref=image.image, path=image.path)
-    own = replace(artifact.source, oci=pinned)
     version, replaces = version_of(artifact), artifact.replaces or image.replaces
-    return replace(artifact, source=own, version=version, replaces=replaces)
+    named = replace(artifact, version=version, replaces=replaces)
+    return with_image_source(named, ref=image.image, path=image.path)
 
 
 def version_of(artifact: Artifact | None) -> str:

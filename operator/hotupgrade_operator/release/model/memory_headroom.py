@@ -39,14 +39,14 @@ class Headroom(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def tight(self) -> bool:
-        """There is room, but not for a process that uses 50 % more."""
-        return not self.lacks and self.room < self._wanted
+        """There is no room for a process that uses 50 % more, and perhaps none at all."""
+        return self.room < self._wanted
 
     @property
     def enough(self) -> int:
         """Returns a limit with room for a process that uses 50 % more, in whole MiB. The present
         one stays if it has that."""
-        if self.room >= self._wanted:
+        if not self.tight:
             return self.limit
         both = self.used + self._wanted
         least = max(both * 100 // KILL_PERCENT, both + min(START_MARGIN, both // 7)) + 1
@@ -68,19 +68,19 @@ class Headroom(msgspec.Struct, frozen=True, gc=False):
         )
 
 
-def headroom_of(launcher: LauncherStatus, declared_limit: int = 0) -> Headroom | None:
+def headroom_of(launcher: LauncherStatus | None, declared_limit: int = 0) -> Headroom | None:
     """Returns None without a limit or an estimate, as while two processes run. The limit in the
     pod's spec stands in if the launcher cannot read its cgroup."""
-    limit = launcher.memory_limit_bytes or declared_limit
-    if limit <= 0 or len(alive := live_processes(launcher)) != 1:
+    if launcher is None or len(alive := live_processes(launcher)) != 1:
         return None
+    limit = launcher.memory_limit_bytes or declared_limit
     # A figure of 0 is unknown. If both are, the launcher refuses the start.
     used = launcher.memory_bytes or alive[0].rss_bytes
     resident = alive[0].rss_bytes or used
     # Forked workers share pages, and each counts them: their sum may exceed the container's use.
     process = min(resident, used)
     peak = min(process + max(0, alive[0].peak_bytes - resident), limit)
-    return Headroom(limit, used, process, peak) if used else None
+    return Headroom(limit, used, process, peak) if used and limit > 0 else None
 
 
 def live_processes(launcher: LauncherStatus) -> list[ProcessGeneration]:

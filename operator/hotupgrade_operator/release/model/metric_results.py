@@ -113,22 +113,21 @@ def provider_of(analysis: Analysis, metric: Metric) -> AnalysisProvider:
 
 def process_comparisons(spec: HotUpgradeSpec) -> list[ProcessComparison]:
     """Returns those of the metrics that have the provider `process`."""
-    analysis = spec.analysis or Analysis()
-    return [found for m in analysis.metrics if (found := provider_of(analysis, m).process)]
+    return [each.process for each in _providers(spec).values() if each.process]
 
 
 def gates(spec: HotUpgradeSpec) -> set[str]:
     """Returns the names of the webhooks that steps name. Each is called only in such a step."""
-    if (analysis := spec.analysis) is None:
-        return set()
     named = {n for step in spec.strategy.steps if step.analysis for n in step.analysis.metrics}
-    return {m.name for m in analysis.metrics if provider_of(analysis, m).webhook} & named
+    return {name for name, each in _providers(spec).items() if each.webhook} & named
 
 
 def scraped(spec: HotUpgradeSpec) -> set[str]:
     """Names the metrics whose values may come from the old process of a pod, as long as that has
     clients. A webhook that is no gate may read a monitoring system."""
-    if (analysis := spec.analysis) is None:
-        return set()
-    names = {m.name for m in analysis.metrics if provider_of(analysis, m).process is None}
-    return names - gates(spec)
+    return {name for name, each in _providers(spec).items() if each.process is None} - gates(spec)
+
+
+def _providers(spec: HotUpgradeSpec) -> dict[str, AnalysisProvider]:
+    analysis = spec.analysis or Analysis()
+    return {metric.name: provider_of(analysis, metric) for metric in analysis.metrics}

@@ -247,11 +247,11 @@ class PodObservation(msgspec.Struct, frozen=True):
     def keeps_crashing(self) -> bool:
         """The kubelet reports CrashLoopBackOff only for a part of its back-off. A container also
         ends when it gets its next image."""
-        if not self.start_problem or self.is_between_crashes:
-            return self.crash_looping or self.lacks_image
+        is_reported = self.crash_looping or self.lacks_image
+        if is_reported or not self.start_problem or self.is_between_crashes:
+            return is_reported
         is_expected = any(each and each.awaits for each in (self.progress, self.recovery))
-        is_repeated = not self.runs or (self.restarts > 0 and not is_expected)
-        return self.crash_looping or self.lacks_image or is_repeated
+        return not self.runs or (self.restarts > 0 and not is_expected)
 
     @property
     def may_become_ready(self) -> bool:
@@ -261,8 +261,7 @@ class PodObservation(msgspec.Struct, frozen=True):
     @property
     def is_stopping_first(self) -> bool:
         """Returns whether its upgrade stops first, and the new process has no clients yet."""
-        progress = self.progress
-        return progress is not None and self.stop is not None and progress.state in BEFORE_RELEASE
+        return self.stop is not None and self.state in BEFORE_RELEASE
 
     def has_permit(self, permit: Permit) -> bool:
         """Returns whether its last upgrade has got this permit, or a later one."""

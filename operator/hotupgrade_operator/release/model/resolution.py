@@ -14,7 +14,11 @@ from hotupgrade_api.image_status import ResolvedImage
 from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.release.model.causes import NO_CAUSE, Why
 from hotupgrade_operator.release.model.condition import Reason
-from hotupgrade_operator.release.model.image_source import with_digest
+from hotupgrade_operator.release.model.image_source import (
+    image_source,
+    with_digest,
+    with_image_source,
+)
 from hotupgrade_operator.release.model.observation import Observation
 
 
@@ -124,11 +128,8 @@ def unavailable(ref: str, why: str) -> Unavailable:
 
 def spec_with_ref(spec: HotUpgradeSpec, image: str) -> HotUpgradeSpec:
     """Returns a spec that names the followed image. Without an image, it has no artifact."""
-    artifact = spec.artifact
-    if not (image and artifact and artifact.source and artifact.source.oci):
-        return replace(spec, artifact=None)
-    source = replace(artifact.source, oci=replace(artifact.source.oci, ref=image))
-    return replace(spec, artifact=replace(artifact, source=source))
+    is_image = image and image_source(spec.artifact)
+    return replace(spec, artifact=with_image_source(spec.artifact, ref=image) if is_image else None)
 
 
 def pinned_spec(spec: HotUpgradeSpec, image: ResolvedImage) -> HotUpgradeSpec:

@@ -145,13 +145,13 @@ class AssessedPod(PodObservation, frozen=True, dict=True):
             return None
         if self.twin is not None and not (self.twin.shares_memory or self.restarts_in_place):
             return None  # the second process has the twin's limit
-        return headroom_of(self.launcher, self.limits.memory_bytes) if self.launcher else None
+        return headroom_of(self.launcher, self.limits.memory_bytes)
 
     @property
     def has_thin_room(self) -> bool:
         """Returns whether a somewhat larger version would reach the memory limit beside the old
         process. False while two processes run."""
-        return self.headroom is not None and (self.headroom.tight or self.headroom.lacks)
+        return self.headroom is not None and self.headroom.tight
 
 
 @dataclass(frozen=True)

@@ -51,9 +51,9 @@ def acts_on_fetches(wanted: Wanted) -> bool:
 def skipped_states(status: AgentStatus, *, reports_fetch: bool) -> tuple[PodState, ...]:
     """Returns the states that a watch need not report after this status. With `reports_fetch`, it
     has to report the end of a fetch."""
-    fetching = status.progress is not None and status.progress.state is PodState.FETCHING
-    stops_first = status.progress is not None and status.progress.stop_first is not None
-    return () if stops_first or (fetching and reports_fetch) else PASSING
+    last = status.progress
+    is_reported = last and (last.stop_first or (reports_fetch and last.state is PodState.FETCHING))
+    return () if is_reported else PASSING
 
 
 def is_failed(status: AgentStatus) -> bool:
@@ -63,8 +63,8 @@ def is_failed(status: AgentStatus) -> bool:
 
 def waits(status: AgentStatus) -> bool:
     """Returns whether the pod waits for a retry or for memory."""
-    room = headroom_of(status.launcher) if status.launcher else None
-    return is_failed(status) or (room is not None and (room.lacks or room.tight))
+    room = headroom_of(status.launcher)
+    return is_failed(status) or (room is not None and room.tight)
 
 
 def has_failed(before: AgentStatus, now: AgentStatus) -> bool:
@@ -86,7 +86,7 @@ def _launcher_runs(status: AgentStatus) -> bool:
 
 def _content(status: AgentStatus) -> tuple[object, ...]:
     rest = replace(status, token="", sequence=0, clock=0.0, launcher=None, store_room_bytes=None)
-    room = headroom_of(status.launcher) if status.launcher else None
+    room = headroom_of(status.launcher)
     limits = room and (room.lacks, room.tight), start_costs(status.launcher)
     peers = status.launcher and (keeps_connections(status.launcher), *signs(status.launcher))
     is_locked = bool(status.launcher and status.launcher.locked_file)

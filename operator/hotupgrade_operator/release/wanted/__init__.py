@@ -2,7 +2,7 @@
 
 find.py         `find_wanted` classifies the release, and chooses its delivery. Start here
 spec            which spec is in force, and its defaults
-validation      what is wrong with a spec
+validation.py   what is wrong with a spec
 image.py        follows the workload's image, and resolves its tag
 inspections.py  learns the commands and stop signals of images
 injection.py    suspends the injection while it would keep new pods from starting

@@ -4,7 +4,9 @@ Some defaults depend on the workload. None may replace a pod by changing, and no
 upgrade that has begun, so they also depend on status.defaults.
 """
 
-from collections.abc import Sequence
+import posixpath
+import re
+from collections.abc import Iterable, Sequence
 from dataclasses import replace as changed
 from datetime import datetime
 from typing import Any
@@ -15,13 +17,17 @@ from msgspec.structs import asdict, replace
 from hotupgrade_api.analysis import has_metrics
 from hotupgrade_api.artifact import Artifact, OciScope
 from hotupgrade_api.handoff import Handoff, KeptConnections
+from hotupgrade_api.image_copy import Brought, BroughtKind
+from hotupgrade_api.json_input import decode_or
 from hotupgrade_api.resource_status import DefaultsStatus
 from hotupgrade_api.restart import RestartOn
 from hotupgrade_api.revision import program_of, revision_of
 from hotupgrade_api.spec import HotUpgradeSpec, MissedInjection, WrittenSpec
 from hotupgrade_api.strategy import EarlyStart, StrategyType
+from hotupgrade_operator.objects.init_command import INTERPRETER, SHELLS
 from hotupgrade_operator.objects.kube.timestamps import EPOCH, format_time
 from hotupgrade_operator.objects.records.hold import FREE
+from hotupgrade_operator.objects.records.image_container import COMPARER
 from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.release.delivery.checks.facts import Facts
 from hotupgrade_operator.release.delivery.checks.table import delivery, distance
@@ -31,13 +37,20 @@ from hotupgrade_operator.release.model.image_source import (
     follows_workload,
     image_source,
     with_digest,
+    with_image_source,
 )
 from hotupgrade_operator.release.model.memory import NO_MEMORY, Memory
 from hotupgrade_operator.release.model.observation import PodObservation
-from hotupgrade_operator.release.wanted.spec.folder_app import is_folder
 
 # Seconds. If no version can go back, a longer window protects nobody, and pipelines wait for it.
 SHORT_WINDOW = 5
+RUNNERS = frozenset(
+    {"celery", "daphne", "fastapi", "flask", "granian", "gunicorn", "hypercorn", "poetry", "uv"}
+    | {"uvicorn", "uwsgi", "bun", "deno", "next", "nodejs", "npm", "npx", "pnpm", "yarn"}
+    | {"bundle", "puma", "rails"}
+)
+# These words come before the program: a wrapper, a script, or an option.
+BEFORE = re.compile(rf"{'|'.join(sorted(SHELLS))}|dumb-init|env|exec|tini|.*\.sh|-.*")
 
 
 def with_defaults(
@@ -66,7 +79,7 @@ def with_defaults(
     if source is not None and source.scope is None:
         spec = _with_scope(spec, _default_scope(spec, workload, memory, whole_images))
         if _allows_whole_image(spec.artifact) and handoff.signal is None:
-            spec = replace(spec, lacks_scope=True, is_folder=is_folder(written, workload, memory))
+            spec = replace(spec, lacks_scope=True, is_folder=_is_folder(written, workload, memory))
     # An analysis measures during the window.
     may_be_short = handoff.rollback_window_seconds is None and not has_metrics(spec.analysis)
     if may_be_short and workload.containers and _of_manifest(spec, workload).keeps_data:
@@ -91,7 +104,7 @@ def next_defaults(
     own = [pod for pod in pods if pod.injected and not (pod.record.without_spec or pod.is_ending)]
     source = image_source(written.artifact)
     if _allows_whole_image(written.artifact) and source and source.scope is None:
-        known = replace(known, is_folder=is_folder(written, workload, memory, own))
+        known = replace(known, is_folder=_is_folder(written, workload, memory, own))
     # Such a release replaces pods without a twin anyway, so their successors get one.
     is_new = workload.held and not (
         workload.hold.has_good_image or _is_resolved(written, workload, memory)
@@ -136,11 +149,8 @@ def _set_in(part: msgspec.Struct) -> dict[str, Any]:
 
 def _with_scope(spec: HotUpgradeSpec, scope: OciScope) -> HotUpgradeSpec:
     """Path is left out, as in the artifacts of status.history."""
-    artifact = spec.artifact
-    if not (artifact and artifact.source and artifact.source.oci):
-        return spec
-    oci = replace(artifact.source.oci, scope=None if scope is OciScope.PATH else scope)
-    return replace(spec, artifact=replace(artifact, source=replace(artifact.source, oci=oci)))
+    stored = None if scope is OciScope.PATH else scope
+    return replace(spec, artifact=with_image_source(spec.artifact, scope=stored))
 
 
 def _default_scope(
@@ -157,7 +167,7 @@ def _default_scope(
     if rolls or not (workload.containers and whole_images):
         return OciScope.PATH
     path = _of_manifest(_with_scope(spec, OciScope.PATH), workload)
-    if path.may_overlap and not is_folder(spec, workload, memory):
+    if path.may_overlap and not _is_folder(spec, workload, memory):
         return OciScope.PATH
     image = _of_manifest(_with_scope(spec, OciScope.IMAGE), workload)
     return OciScope.IMAGE if distance(image) <= distance(path) else OciScope.PATH
@@ -196,3 +206,31 @@ def _keeps_former_defaults(written: WrittenSpec, workload: Workload, memory: Mem
     programs = map(program_of, (memory.update_revision, memory.stable_revision))
     named = revision_of(with_digest(written.artifact, memory.image))
     return follows_workload(written.artifact) or named in programs
+
+
+def _is_folder(
+    spec: WrittenSpec, workload: Workload, memory: Memory, pods: Iterable[PodObservation] = ()
+) -> bool:
+    """Returns whether a followed app is a folder, and not a program of one file.
+
+    A copy of a folder has another path, and the old files stay at the usual one. So by default a
+    folder needs the whole image. A wrong no costs one rolling update: the comparison then shows it.
+    """
+    if memory.defaults.is_folder or memory.image.differences > 1:
+        return True
+    app = workload.app(spec.container)
+    of_image = (c.command(bool(app.args)) for c in memory.image_configs if c.ref == app.image)
+    command = app.command or spec.command or next(filter(None, of_image), ())
+    return _runs_scripts(" ".join((*command, *app.args)).split()) or any(map(_found_folder, pods))
+
+
+def _runs_scripts(words: list[str]) -> bool:
+    names = (posixpath.basename(word) for word in words if "=" not in word)
+    program = next((name for name in names if not BEFORE.fullmatch(name)), "")
+    return program in RUNNERS or bool(INTERPRETER.fullmatch(program) and "-jar" not in words)
+
+
+def _found_folder(pod: PodObservation) -> bool:
+    results = (each.message for each in pod.image_containers if each.name.startswith(COMPARER))
+    found = (decode_or(each, Brought, Brought(path="")) for each in results)
+    return any(each.kind is BroughtKind.FOLDER for each in found)

@@ -23,6 +23,7 @@ from hotupgrade_operator.release.model.revisions import (
     current_base,
     entry,
     is_rejected,
+    last_rejected,
     wanted_revision,
 )
 from hotupgrade_operator.release.model.wanted import AssessedPod
@@ -66,7 +67,7 @@ def for_newest_image(seen: Observation, memory: Memory, now: datetime) -> Memory
 
 
 def without_early_rejection(seen: Observation, memory: Memory, now: datetime) -> Memory:
-    known = entry(memory, memory.rejected_revision)
+    known = last_rejected(memory)
     if not (known and _rolls_out_edit(seen)) or known.reason in DECIDED or memory.touched.revision:
         return memory
     is_early = seconds_since(known.time, now) <= FAILED_EARLY_SECONDS
@@ -75,7 +76,7 @@ def without_early_rejection(seen: Observation, memory: Memory, now: datetime) ->
 
 def find_edit(seen: Observation, spec: HotUpgradeSpec, memory: Memory, now: datetime) -> Edit:
     revision = wanted_revision(spec.artifact, memory)
-    is_stable = program_of(revision) == program_of(memory.stable_revision)
+    is_stable = memory.has_stable_program(revision)
     if is_stable or is_rejected(memory, revision, seen.generation) or not _rolls_out_edit(seen):
         return Edit.NONE
     is_new = memory.update_revision != revision or has_just_begun(memory, now)

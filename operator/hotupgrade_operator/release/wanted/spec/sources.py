@@ -12,7 +12,7 @@ from datetime import datetime
 
 from msgspec.structs import replace
 
-from hotupgrade_api.agent_messages import FailureReason, SourceCheck
+from hotupgrade_api.agent_messages import FailureReason, FetchFailure, Progress, SourceCheck
 from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.revision import program_of, revision_of
@@ -112,18 +112,20 @@ def _of_new_pods(
 
 def _failure_in(seen: Observation, pod: PodObservation) -> SourceStatus | None:
     """Returns why the pod lacks its first version. With BootImage, that version is an upgrade."""
-    if failure := pod.boot_failure:
-        revision, reason, message = pod.awaited_revision, failure.reason, failure.message
-    elif (last := pod.progress) and last.state is PodState.FAILED and last.reason in OF_SOURCE:
-        if last.revision != seen.memory.stable_revision:
-            return None
-        revision, reason, message = program_of(last.revision), last.reason, last.message
-        if artifact_of(seen.memory, revision) is None:
-            return None
-    else:
-        return None
-    message = message[:MOST_CHARACTERS]
-    return SourceStatus(revision=revision, reason=str(reason), message=message, pod=pod.name)
+    if pod.boot_failure:
+        return _with_failure(SourceStatus(revision=pod.awaited_revision), pod, pod.boot_failure)
+    last = pod.upgrade_in(PodState.FAILED)
+    if last and last.reason in OF_SOURCE and last.revision == seen.memory.stable_revision:
+        state = SourceStatus(revision=program_of(last.revision))
+        return _with_failure(state, pod, last) if artifact_of(seen.memory, last.revision) else None
+    return None
+
+
+def _with_failure(
+    state: SourceStatus, pod: PodObservation, failure: FetchFailure | Progress
+) -> SourceStatus:
+    message = failure.message[:MOST_CHARACTERS]
+    return replace(state, reason=str(failure.reason), message=message, pod=pod.name)
 
 
 def _checked(
@@ -138,12 +140,8 @@ def _checked(
             return state, DueCheck(pod, check_id, files, has_begun=True)
         if (failure := result.failure) is None:
             return None, None
-        state = replace(
-            state, reason=failure.reason.value, message=failure.message[:MOST_CHARACTERS]
-        )
-        return replace(
-            state, pod=pod.name, time=format_time(now), failures=state.failures + 1
-        ), None
+        again = replace(state, time=format_time(now), failures=state.failures + 1)
+        return _with_failure(again, pod, failure), None
     pause = min(FIRST_PAUSE_SECONDS * 2 ** min(state.failures - 1, 10), MOST_PAUSE_SECONDS)
     if state.failures and seconds_since(state.time, now) < pause:
         return state, None

@@ -15,9 +15,9 @@ from hotupgrade_operator.release.model.image_source import follows_workload
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.resolution import Invalid
 from hotupgrade_operator.release.wanted.injection import why_misled
-from hotupgrade_operator.release.wanted.validation.spec import spec_problem
-from hotupgrade_operator.release.wanted.validation.workload import (
+from hotupgrade_operator.release.wanted.validation import (
     missing_workload,
+    spec_problem,
     workload_problem,
 )
 

@@ -13,7 +13,7 @@ from hotupgrade_operator.controller.act.agent_commands import upgrade_command, w
 from hotupgrade_operator.objects.workload_reader import read_spec
 from hotupgrade_operator.release.model.actions import Promote, SetWeight, StartUpgrade
 from hotupgrade_operator.release.status.shares import wait_left
-from hotupgrade_operator.release.wanted.validation.spec import spec_problem
+from hotupgrade_operator.release.wanted.validation import spec_problem
 from tests.worlds.stepwise import FOREVER, NEW, run, set_pods, weights
 from tests.worlds.world import BAD, GOOD, World, spec, world
 

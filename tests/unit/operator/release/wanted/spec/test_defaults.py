@@ -28,7 +28,7 @@ from hotupgrade_operator.release.wanted.spec.defaults import (
     with_defaults,
 )
 from hotupgrade_operator.release.wanted.spec.spec_in_force import accepted_spec, encode_spec
-from hotupgrade_operator.release.wanted.validation.spec import spec_problem
+from hotupgrade_operator.release.wanted.validation import spec_problem
 from tests.worlds.examples import GOOD, NOW, facts_of, pod
 from tests.worlds.world import world
 

@@ -4,7 +4,8 @@ import msgspec
 import pytest
 
 from hotupgrade_api.artifact import Artifact
-from hotupgrade_operator.release.wanted.validation.artifact import MAX_BYTES, artifact_problem
+from hotupgrade_operator.release.wanted.validation import MAX_ARTIFACT_BYTES, spec_problem
+from tests.worlds.world import spec
 
 HTTP = {"http": {"url": "https://a.example.com/web"}}
 OCI = {"oci": {"ref": "a.example.com/web:2", "path": "/app"}}
@@ -13,7 +14,7 @@ LOGIN = {"name": "login"}
 
 
 def problem(fields: dict[str, object]) -> str:
-    return artifact_problem(msgspec.convert(fields, Artifact))
+    return spec_problem(spec(msgspec.convert(fields, Artifact)))
 
 
 def test_private_source_is_accepted() -> None:
@@ -21,7 +22,7 @@ def test_private_source_is_accepted() -> None:
 
 
 def test_artifact_that_would_not_fit_into_a_history_is_refused() -> None:
-    long = {"s3": {"endpoint": "s3.example.com", "bucket": "b", "key": "k" * MAX_BYTES}}
+    long = {"s3": {"endpoint": "s3.example.com", "bucket": "b", "key": "k" * MAX_ARTIFACT_BYTES}}
     assert "bytes: must have 16384 at most" in problem({**PUBLIC, "source": long})
 
 

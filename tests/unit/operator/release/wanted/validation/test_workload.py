@@ -8,10 +8,7 @@ from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.objects.kube.env_expansion import ValueFrom, Variable
 from hotupgrade_operator.objects.kube.pod_template import Container
 from hotupgrade_operator.objects.workload import Workload
-from hotupgrade_operator.release.wanted.validation.workload import (
-    missing_workload,
-    workload_problem,
-)
+from hotupgrade_operator.release.wanted.validation import missing_workload, workload_problem
 from tests.worlds.examples import template_of
 from tests.worlds.world import spec
 
