@@ -89,6 +89,9 @@ CURES: dict[Id, Cures] = {
     Id.LABEL_IN_USE: {
         "A version label changes, and something [selects on it or reads it]"
         "(rules.md#version-labels).": "Remove the label from what the message names.",
+        "A version label changes, and the operator may not list a kind of policy.": (
+            "Add that kind to the chart's `images.policyKinds`."
+        ),
     },
     Id.SCOPE_MISSING: {
         "The app is [a folder](rules.md#folders), and the HotUpgrade has no `scope`.": (

@@ -78,6 +78,7 @@ images:
   enabled: false  # lets the operator inspect container images, and copy artifacts out of them; docs/upgrade.md
   follow: false  # lets it upgrade pods hot after `kubectl set image`; needs enabled
   whole: false  # lets it change images of running pods, for scope Image and init containers; needs follow; docs/security.md
+  policyKinds: []  # PLURAL.GROUP of more policies that the operator may list, to see if they select on a version label; docs/rules.md
   # Labels that may change with the image, besides app.kubernetes.io/version and helm.sh/chart; docs/rules.md
   versionLabels:
   - version

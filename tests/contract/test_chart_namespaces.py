@@ -15,7 +15,8 @@ NAMES = ["shop", "no"]  # YAML takes the second for a boolean
 LIMITED = (*ALL, "namespaces={shop,no}")
 WITHOUT_NAMESPACE = {
     *("nodes", "namespaces", "tokenreviews", "mutatingwebhookconfigurations"),
-    *("ciliumclusterwidenetworkpolicies", "globalnetworkpolicies"),
+    *("ciliumclusterwidenetworkpolicies", "ciliumegressgatewaypolicies", "globalnetworkpolicies"),
+    *("adminnetworkpolicies", "baselineadminnetworkpolicies", "clusternetworkpolicies"),
 }
 
 

@@ -187,3 +187,12 @@ def test_default_roles_include_hotupgrades_unless_told_otherwise() -> None:
 
     assert aggregated(objects()) == {"admin", "edit", "view"}
     assert aggregated(objects("rbac.aggregate=false")) == set()
+
+
+def test_further_kinds_of_policy_may_only_be_listed() -> None:
+    rules = operators_rules("images.all=true", "images.policyKinds={servers.policy.linkerd.io}")
+    assert {
+        "apiGroups": ["policy.linkerd.io"],
+        "resources": ["servers"],
+        "verbs": ["list"],
+    } in rules

@@ -91,9 +91,13 @@
   verbs:
   - list  # whether one selects on such a label
 - apiGroups: [cilium.io]
-  resources: [ciliumnetworkpolicies]
+  resources: [ciliumnetworkpolicies, ciliumlocalredirectpolicies]
   verbs:
   - list  # whether one selects on such a label
+- apiGroups: [vpcresources.k8s.aws]
+  resources: [securitygrouppolicies]
+  verbs:
+  - list  # whether one selects on such a label; every cluster of EKS serves them
 - apiGroups: [apps]
   resources: [controllerrevisions]
   verbs:
@@ -182,9 +186,19 @@ rules:
   verbs:
   - list  # whether one selects on a label that a release changes
 - apiGroups: [cilium.io]
-  resources: [ciliumclusterwidenetworkpolicies]
+  resources: [ciliumclusterwidenetworkpolicies, ciliumegressgatewaypolicies]
   verbs:
   - list  # whether one selects on a label that a release changes
+- apiGroups: [policy.networking.k8s.io]
+  resources: [adminnetworkpolicies, baselineadminnetworkpolicies, clusternetworkpolicies]
+  verbs:
+  - list  # whether one selects on a label that a release changes
+{{- range .Values.images.policyKinds }}
+- apiGroups: [{{ splitList "." . | rest | join "." | quote }}]
+  resources: [{{ splitList "." . | first | quote }}]
+  verbs:
+  - list  # whether one selects on a label that a release changes
+{{- end }}
 {{- end }}
 - apiGroups: [""]
   resources: [namespaces]

@@ -36,6 +36,7 @@ Body = Mapping[str, Any] | list[Any]
 WATCH_SECONDS = 290  # below what load balancers cut at
 # https://kubernetes.io/docs/reference/using-api/api-concepts/#metadata-only-fetches
 METADATA = "application/json;as={};g=meta.k8s.io;v=v1,application/json"
+DISCOVERY = "application/json;as=APIGroupDiscoveryList;g=apidiscovery.k8s.io;v=v2"
 T = TypeVar("T")
 
 
@@ -79,6 +80,10 @@ class ObjectClient:
     async def get_version(self) -> bytes:
         """That of the API server."""
         return await self._answer(_Request("GET", "/version"))
+
+    async def get_discovery(self) -> bytes:
+        """The kinds of all API groups. It needs no right."""
+        return await self._answer(_Request("GET", "/apis", accept=DISCOVERY))
 
     async def list(self, namespace: str, query: Query | None = None, accept: str = JSON) -> bytes:
         """namespace: empty for all."""

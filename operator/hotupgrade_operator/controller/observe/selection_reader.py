@@ -1,32 +1,27 @@
 """Lists the objects that may select a workload's pods by their labels."""
 
 import asyncio
+from http import HTTPStatus
 from typing import TypeVar
 
 from kubernetes.aio import client
 
 from hotupgrade_api.spec import WorkloadRef
-from hotupgrade_operator.clients.api.call import ApiError
+from hotupgrade_operator.clients.api.call import ApiError, decode_answer
 from hotupgrade_operator.clients.api.list_watch import list_all
 from hotupgrade_operator.clients.api.object_client import ObjectClient, ObjectList, namespace_labels
 from hotupgrade_operator.features.network_policies.types import POLICIES
 from hotupgrade_operator.features.routes.istio.types import DESTINATION_RULES
 from hotupgrade_operator.objects.kube.label_selections import (
-    CALICO_GLOBAL_POLICIES,
-    CALICO_POLICIES,
-    CILIUM_CLUSTER_POLICIES,
-    CILIUM_POLICIES,
-    ISTIO_POLICIES,
-    CalicoPolicy,
-    CiliumPolicy,
+    AddOnPolicy,
     DestinationRule,
     DisruptionBudget,
-    IstioPolicy,
     NetworkPolicy,
     SelectingWorkload,
     Selection,
     Service,
 )
+from hotupgrade_operator.objects.kube.policy_kinds import Discovery
 from hotupgrade_operator.objects.kube.resource import (
     BUDGETS,
     SERVICES,
@@ -63,20 +58,23 @@ class SelectionReader:
         ]
 
     async def _of_add_ons(self, namespace: str) -> list[Selection]:
-        """Reads the policies of Calico, Cilium and Istio. Without a CRD, its list is empty."""
-        calico, of_all, cilium, of_cluster, istio = await asyncio.gather(
-            self._list_everywhere(CALICO_POLICIES, namespace, CalicoPolicy),
-            self._list(CALICO_GLOBAL_POLICIES, "", CalicoPolicy),
-            self._list_everywhere(CILIUM_POLICIES, namespace, CiliumPolicy),
-            self._list(CILIUM_CLUSTER_POLICIES, "", CiliumPolicy),
-            asyncio.gather(
-                *(self._list_everywhere(r, namespace, IstioPolicy) for r in ISTIO_POLICIES.values())
-            ),
-        )
-        found = [one for each in (*cilium, *of_cluster) for one in each.selections(namespace)]
-        found += (one for each in (*calico, *of_all) for one in each.selections(namespace))
-        for kind, policies in zip(ISTIO_POLICIES, istio, strict=True):
-            found += (one for each in policies for one in each.selections(kind, namespace))
+        raw = await ObjectClient(self._api, POLICIES).get_discovery()
+        found, refused = list[Selection](), list[str]()
+        for name, kind in (await decode_answer(raw, Discovery)).policy_kinds().items():
+            try:
+                if kind.is_namespaced:
+                    policies = await self._list_everywhere(kind.resource, namespace, AddOnPolicy)
+                else:
+                    policies = await self._list(kind.resource, "", AddOnPolicy)
+            except ApiError as error:
+                if not error.forbidden:
+                    raise
+                refused.append(name)
+            else:
+                found += (one for each in policies for one in each.selections(name, namespace))
+        if refused:
+            cure = f"add {', '.join(refused)} to the chart's images.policyKinds"
+            raise ApiError(f"{cure}, so that it may list them", HTTPStatus.FORBIDDEN)
         return found
 
     async def _of_workloads(self, namespace: str, ref: WorkloadRef) -> list[Selection]:

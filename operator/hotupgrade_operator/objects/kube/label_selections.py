@@ -13,22 +13,12 @@ from dataclasses import dataclass
 import msgspec
 
 from hotupgrade_operator.objects.kube.labels import LabelSelector, Operator, Requirement
-from hotupgrade_operator.objects.kube.resource import Object, ObjectName, Resource
+from hotupgrade_operator.objects.kube.resource import Object, ObjectName
 from hotupgrade_operator.objects.kube.service_mesh import ISTIO_PROXY, ISTIO_VERSION, PROXY_VOLUMES
 
 Labels = Mapping[str, str]
 
-ISTIO_ROOT = "istio-system"  # by default
-ISTIO_POLICIES = {
-    "AuthorizationPolicy": Resource("security.istio.io", "v1beta1", "authorizationpolicies"),
-    "PeerAuthentication": Resource("security.istio.io", "v1beta1", "peerauthentications"),
-    "RequestAuthentication": Resource("security.istio.io", "v1beta1", "requestauthentications"),
-}
-CILIUM_POLICIES = Resource("cilium.io", "v2", "ciliumnetworkpolicies")
-CILIUM_CLUSTER_POLICIES = Resource("cilium.io", "v2", "ciliumclusterwidenetworkpolicies")
-# Calico stores its policies in these. Its own API server needs further rights, for each tier.
-CALICO_POLICIES = Resource("crd.projectcalico.org", "v1", "networkpolicies")
-CALICO_GLOBAL_POLICIES = Resource("crd.projectcalico.org", "v1", "globalnetworkpolicies")
+ROOT_SUFFIX = "-system"  # a mesh's policies in its own namespace apply to all others
 CILIUM_NAMESPACE = "io.kubernetes.pod.namespace"
 CILIUM_NAMESPACE_LABELS = "io.cilium.k8s.namespace.labels"
 
@@ -202,64 +192,51 @@ class DestinationRule(ObjectName, frozen=True):
         return (namespace, name) == service.key
 
 
-class _IstioPolicySpec(_Fields, frozen=True):
-    selector: LabelSelector | None = None
+class AddOnPolicy(ObjectName, frozen=True):
+    """A policy of a kind in policy_kinds.py. Its fields are unknown, so each map and each
+    expression in it counts that names a label. Only a LabelSelector can rule these pods out."""
 
-
-class IstioPolicy(ObjectName, frozen=True):
-    """One of ISTIO_POLICIES. In Istio's root namespace, it selects the pods of all namespaces."""
-
-    spec: _IstioPolicySpec = _IstioPolicySpec()
+    spec: object = None
+    specs: object = None  # Cilium's list of them
 
     def selections(self, kind: str, namespace: str) -> Iterator[Selection]:
-        if self.spec.selector and self.metadata.namespace in (namespace, ISTIO_ROOT):
-            yield Selection(f"the {kind} {_name(self, namespace)}", self.spec.selector)
+        own, by = self.metadata.namespace, f"{_name(self, namespace)} of {kind}"
+        is_here = own in ("", namespace) or own.endswith(ROOT_SUFFIX)
+        left: list[tuple[str, object, bool]] = [("", [self.spec, self.specs], is_here)]
+        while left:
+            field, value, applies = left.pop()
+            if isinstance(value, list):
+                left += ((field, each, applies) for each in value)
+            elif isinstance(value, str) and field.lower().endswith("selector") and applies:
+                words = re.findall(r"""'[^']*'|"[^"]*"|[\w./-]+""", value)  # as Calico writes them
+                yield Selection(by, LabelSelector(), tuple(words))
+            elif selector := _label_selector(value):
+                yield from (Selection(by, each) for each in _in(namespace, selector, applies))
+            elif isinstance(value, dict):
+                if applies := applies or "namespaceSelector" in value:
+                    yield Selection(by, LabelSelector(), tuple(value))
+                left += ((k, v, applies) for k, v in value.items() if not k.startswith("namespace"))
 
 
-class _CiliumPeers(_Fields, frozen=True):
-    from_endpoints: tuple[LabelSelector, ...] = ()
-    from_requires: tuple[LabelSelector, ...] = ()
-    to_endpoints: tuple[LabelSelector, ...] = ()
-    to_requires: tuple[LabelSelector, ...] = ()
+def _label_selector(value: object) -> LabelSelector | None:
+    """Returns None for anything else, and for one without requirements."""
+    try:
+        found = msgspec.convert(value, LabelSelector)
+    except msgspec.ValidationError:
+        return None
+    return found if found.keys() else None
 
 
-class _CiliumRule(_Fields, frozen=True):
-    endpoint_selector: LabelSelector = LabelSelector()
-    ingress: tuple[_CiliumPeers, ...] = ()
-    ingress_deny: tuple[_CiliumPeers, ...] = ()
-    egress: tuple[_CiliumPeers, ...] = ()
-    egress_deny: tuple[_CiliumPeers, ...] = ()
-
-    def selectors(self) -> Iterator[LabelSelector]:
-        yield self.endpoint_selector
-        for each in (*self.ingress, *self.ingress_deny, *self.egress, *self.egress_deny):
-            yield from (*each.from_endpoints, *each.from_requires)
-            yield from (*each.to_endpoints, *each.to_requires)
-
-
-class CiliumPolicy(ObjectName, frozen=True):
-    """A CiliumNetworkPolicy or, without a namespace, a CiliumClusterwideNetworkPolicy. See
-    https://docs.cilium.io/en/latest/policy/kubernetes/."""
-
-    spec: _CiliumRule = _CiliumRule()
-    specs: tuple[_CiliumRule, ...] = ()
-
-    def selections(self, namespace: str) -> Iterator[Selection]:
-        """Cilium's own labels, as for an account or a namespace's labels, count as matching."""
-        own = self.metadata.namespace
-        by = (
-            f"the CiliumNetworkPolicy {_name(self, namespace)}"
-            if own
-            else f"the CiliumClusterwideNetworkPolicy {self.metadata.name}"
-        )
-        for selector in (each for rule in (self.spec, *self.specs) for each in rule.selectors()):
-            terms = _without_sources(selector)
-            of_space = [each for each in terms if each.key == CILIUM_NAMESPACE]
-            leaves_own = of_space or any(CILIUM_NAMESPACE_LABELS in each.key for each in terms)
-            is_there = all(each.matches({CILIUM_NAMESPACE: namespace}) for each in of_space)
-            if is_there and (leaves_own or own in ("", namespace)):
-                of_pod = (t for t in terms if t not in of_space and "io.cilium." not in t.key)
-                yield Selection(by, LabelSelector(match_expressions=tuple(of_pod)))
+def _in(namespace: str, selector: LabelSelector, applies: bool) -> Iterator[LabelSelector]:
+    """Yields the selector's part for a pod's labels, if it can select pods in this namespace.
+    Cilium's own labels count as matching: https://docs.cilium.io/en/latest/policy/kubernetes/."""
+    terms = _without_sources(selector)
+    of_space = [each for each in terms if each.key == CILIUM_NAMESPACE]
+    leaves_own = of_space or any(CILIUM_NAMESPACE_LABELS in each.key for each in terms)
+    is_there = all(each.matches({CILIUM_NAMESPACE: namespace}) for each in of_space)
+    if is_there and (leaves_own or applies):
+        of_pod = (t for t in terms if t not in of_space and "io.cilium." not in t.key)
+        yield LabelSelector(match_expressions=tuple(of_pod))
 
 
 def _without_sources(selector: LabelSelector) -> list[Requirement]:
@@ -269,44 +246,6 @@ def _without_sources(selector: LabelSelector) -> list[Requirement]:
         msgspec.structs.replace(each, key=each.key.removeprefix("k8s:").removeprefix("any:"))
         for each in (*equal, *selector.match_expressions)
     ]
-
-
-class _CalicoPeer(_Fields, frozen=True):
-    selector: str = ""
-    not_selector: str = ""
-    namespace_selector: str = ""
-
-
-class _CalicoRule(_Fields, frozen=True):
-    source: _CalicoPeer = _CalicoPeer()
-    destination: _CalicoPeer = _CalicoPeer()
-
-
-class _CalicoSpec(_CalicoPeer, frozen=True):
-    ingress: tuple[_CalicoRule, ...] | None = None
-    egress: tuple[_CalicoRule, ...] | None = None
-
-
-class CalicoPolicy(ObjectName, frozen=True):
-    """Calico's NetworkPolicy or, without a namespace, its GlobalNetworkPolicy. See
-    https://docs.tigera.io/calico/latest/reference/resources/networkpolicy."""
-
-    spec: _CalicoSpec = _CalicoSpec()
-
-    def selections(self, namespace: str) -> Iterator[Selection]:
-        """A selector is an expression with quoted values. Each label that it names counts."""
-        own = self.metadata.namespace
-        by = (
-            f"the Calico NetworkPolicy {_name(self, namespace)}"
-            if own
-            else f"the Calico GlobalNetworkPolicy {self.metadata.name}"
-        )
-        rules = (*(self.spec.ingress or ()), *(self.spec.egress or ()))
-        for peer in (self.spec, *(each for r in rules for each in (r.source, r.destination))):
-            if own in ("", namespace) or peer.namespace_selector:
-                text = f"{peer.selector} {peer.not_selector}"
-                words = re.findall(r"""'[^']*'|"[^"]*"|[\w./-]+""", text)
-                yield Selection(by, LabelSelector(), tuple(words))
 
 
 def selecting(keys: Collection[str], pods: Sequence[Labels], found: Sequence[Selection]) -> str:
@@ -339,4 +278,4 @@ def _changed(key: str, use: str) -> str:
 
 
 def _name(of: ObjectName, namespace: str) -> str:
-    return of.metadata.name if of.metadata.namespace == namespace else "/".join(of.key)
+    return of.metadata.name if of.metadata.namespace in ("", namespace) else "/".join(of.key)

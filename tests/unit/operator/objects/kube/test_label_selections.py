@@ -4,11 +4,9 @@ import msgspec
 import pytest
 
 from hotupgrade_operator.objects.kube.label_selections import (
-    CalicoPolicy,
-    CiliumPolicy,
+    AddOnPolicy,
     DestinationRule,
     DisruptionBudget,
-    IstioPolicy,
     NetworkPolicy,
     SelectingWorkload,
     Service,
@@ -48,7 +46,7 @@ def test_a_service_counts_if_the_label_decides_for_these_pods(selector, is_used)
     ("namespace", "is_used"), [("shop", True), ("istio-system", True), ("db", False)]
 )
 def test_a_policy_of_istio_counts_in_its_namespace_or_from_the_root(namespace, is_used):
-    policy = made(IstioPolicy, namespace, selector=VERSIONED)
+    policy = made(AddOnPolicy, namespace, selector=VERSIONED)
     assert bool(why(policy.selections("AuthorizationPolicy", "shop"))) is is_used
 
 
@@ -73,7 +71,7 @@ def peer(**more):
 def test_a_policy_of_cilium_counts_where_it_can_select_these_pods(namespace, rule, is_used):
     for body in ({"spec": rule}, {"specs": [rule]}):
         raw = {"metadata": {"name": "x", "namespace": namespace}, **body}
-        assert bool(why(msgspec.convert(raw, CiliumPolicy).selections("shop"))) is is_used
+        assert bool(why(msgspec.convert(raw, AddOnPolicy).selections("a.b", "shop"))) is is_used
 
 
 @pytest.mark.parametrize(
@@ -92,7 +90,20 @@ def test_a_policy_of_cilium_counts_where_it_can_select_these_pods(namespace, rul
     ],
 )
 def test_a_policy_of_calico_counts_if_it_names_the_label(namespace, spec, is_used):
-    assert bool(why(made(CalicoPolicy, namespace, **spec).selections("shop"))) is is_used
+    assert bool(why(made(AddOnPolicy, namespace, **spec).selections("a.b", "shop"))) is is_used
+
+
+@pytest.mark.parametrize(
+    "spec",
+    [
+        {"subject": {"namespaces": VERSIONED}},
+        {"podSelector": {}, "namespaceSelector": VERSIONED},
+        {"podSelector": {"matchLabels": {"app": "other", "version": "1"}}},
+        {"description": "version", "ports": [80, None]},
+    ],
+)
+def test_a_policy_of_any_kind_does_not_count_for_namespaces_other_pods_or_text(spec):
+    assert not why(made(AddOnPolicy, "", **spec).selections("a.b", "shop"))
 
 
 def test_an_expression_of_a_budget_counts():
