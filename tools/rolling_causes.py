@@ -452,10 +452,8 @@ def tables() -> str:
     for check in table.CHECKS:
         if check.id:
             sections[SECTIONS[check.excludes]][check.id] = (check.cause.value,)
-    of_pods = (
-        row for rows in (*table.IMAGE_CHECKS.values(), table.NEW_IMAGE_CHECKS) for row in rows
-    )
-    of_images = (*OF_IMAGES, *(cause for _, cause in of_pods))
+    of_pods = (cause for rows in table.IMAGE_CHECKS.values() for _, cause in rows)
+    of_images = (*OF_IMAGES, *of_pods, Id.TOO_MANY_IMAGES)
     sections["When a pod gets the image"] = dict.fromkeys(
         of_images, (Cause.REQUIRES_RESTART.value,)
     )

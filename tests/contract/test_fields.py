@@ -41,12 +41,9 @@ def test_nested_fields_have_the_types_of_kubernetes(schema):
 
 
 def test_every_obstacle_names_a_check():
-    checks = [
-        *(each.find for each in ALONE + CHECKS),
-        *(f for row in POD_CHECKS.values() for f, *_ in row),
-    ]
-    named = {each.check for each in FIELDS.values() if isinstance(each, Checked)}
-    assert named <= {each.__name__ for each in checks}
+    of_pods = {cause for rows in POD_CHECKS.values() for _, cause, _ in rows}
+    named = {each.cause for each in FIELDS.values() if isinstance(each, Checked)}
+    assert named <= {each.id for each in ALONE + CHECKS} | of_pods
 
 
 def test_every_named_test_exists():

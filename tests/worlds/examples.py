@@ -73,7 +73,7 @@ def template_of(*containers, init=(), within=None):
 
 
 def facts_of(wanted, workload, whole=True):
-    return Facts.of_manifest(wanted, workload, can_change_images=whole, no_twin="")
+    return Facts.of_manifest(wanted, workload, can_change_images=whole)
 
 
 def with_defaults_since(seen: Observation, since: str) -> Observation:

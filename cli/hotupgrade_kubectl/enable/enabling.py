@@ -17,7 +17,6 @@ from hotupgrade_operator.for_plugin.manifests import (
     Facts,
     Planned,
     overlap_checks,
-    stop_checks,
 )
 from hotupgrade_operator.for_plugin.objects import kind_named
 from hotupgrade_operator.for_plugin.statuses import PreflightCheck
@@ -263,7 +262,7 @@ def _about_the_stop(facts: Facts, planned: Delivery) -> list[str]:
     lines += _about_the_gap(facts, planned) + _about_two_processes(facts, planned)
     if planned.goes_back:
         return [*lines, "If the new version fails, the previous one starts again."]
-    data = f", because it may have migrated {stop_checks.data_at_risk(facts) or 'the data'}"
+    data = f", because it may have migrated {overlap_checks.data_at_risk(facts) or 'the data'}"
     return [
         *lines,
         f"A version that fails is not replaced automatically{data}. `kubectl hotupgrade undo` goes "

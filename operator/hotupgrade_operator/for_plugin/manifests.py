@@ -20,12 +20,11 @@ from hotupgrade_operator.objects.kube.limit_range import with_defaults as with_d
 from hotupgrade_operator.objects.kube.pod_template import Template
 from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.workload import Workload
-from hotupgrade_operator.release.delivery.checks import overlap_checks, stop_checks
-from hotupgrade_operator.release.delivery.checks.cluster_checks import owner
+from hotupgrade_operator.release.delivery.checks import overlap_checks
 from hotupgrade_operator.release.delivery.checks.facts import Facts
 from hotupgrade_operator.release.delivery.checks.image_process import unknown_stop_signal
 from hotupgrade_operator.release.delivery.checks.table import delivery, distance
-from hotupgrade_operator.release.delivery.checks.workload_checks import SCOPE_FIELD
+from hotupgrade_operator.release.delivery.checks.workload_checks import SCOPE_FIELD, owner
 from hotupgrade_operator.release.model.causes import WORDS, CauseId
 from hotupgrade_operator.release.model.delivery import (
     OVERLAP_FIELD,
@@ -84,7 +83,7 @@ def plan_release(
     """whole_images: the chart has images.whole. Raises NotInjected and ValueError."""
     spec = with_defaults(written, workload, Memory.of(expected.status), whole_images=whole_images)
     facts = replace(
-        Facts.of_manifest(spec, workload, can_change_images=whole_images, no_twin=""),
+        Facts.of_manifest(spec, workload, can_change_images=whole_images),
         identity_sign=expected.identity_sign,
         unknown_stop_signal=unknown_stop_signal(ImageFacts(NO_IMAGES, spec, workload, ())),
     )
@@ -123,5 +122,5 @@ def _injection_record(
 
 
 def preflight_of_template(spec: HotUpgradeSpec, workload: Workload) -> list[PreflightFinding]:
-    facts = Facts.of_manifest(spec, workload, can_change_images=True, no_twin="")
+    facts = Facts.of_manifest(spec, workload, can_change_images=True)
     return template_findings(facts.app, delivery(facts))

@@ -8,12 +8,12 @@ from hotupgrade_api.handoff import HandoffResources
 from hotupgrade_api.resource_status import PreflightFinding, PreflightLevel
 from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.release.delivery.checks.lifecycle_checks import unhonoured_in_pod
-from hotupgrade_operator.release.delivery.checks.own_server_checks import old_version_may_answer
 from hotupgrade_operator.release.delivery.checks.pod_checks import (
     MORE_MEMORY,
     missing_twin,
     no_cpu,
     no_room_beside_sidecars,
+    old_version_may_answer,
 )
 from hotupgrade_operator.release.model.condition import PreflightCheck
 from hotupgrade_operator.release.model.memory_headroom import mebibytes

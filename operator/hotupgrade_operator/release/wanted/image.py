@@ -22,8 +22,9 @@ from hotupgrade_operator.release.delivery.checks.image_process import process_ch
 from hotupgrade_operator.release.delivery.checks.pod_checks import (
     MAY_NOT_UPGRADE,
     forbidden_container,
+    too_many_images,
 )
-from hotupgrade_operator.release.delivery.checks.table import forecast, new_image_obstacle
+from hotupgrade_operator.release.delivery.checks.table import forecast
 from hotupgrade_operator.release.delivery.hot.scopes import HOT_WAYS
 from hotupgrade_operator.release.delivery.replace import missed_injection, own_rollout, rolling
 from hotupgrade_operator.release.model.app_command import replaced_path
@@ -98,7 +99,7 @@ def resolve(
     is_new = not is_known and release in (Release.NAMED, Release.NEW_IMAGE)
     if is_new and isinstance(found, Resolved) and not (found.image.refused or found.cannot_start):
         digest = image_digest(found.image.image)
-        return _with_obstacle(found, new_image_obstacle(seen, spec, digest))
+        return _with_obstacle(found, too_many_images(seen, spec, digest))
     return found
 
 

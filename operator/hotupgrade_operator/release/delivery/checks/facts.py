@@ -1,4 +1,4 @@
-"""Collects what the checks get. No fact has a default, so a caller cannot forget one."""
+"""Collects what the checks get. `of_reconcile` must set each fact that a reconcile can observe."""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
@@ -9,7 +9,6 @@ import msgspec
 
 from hotupgrade_api.artifact import IMAGE_REVISION, OciScope, is_whole_image
 from hotupgrade_api.handoff import Overlap
-from hotupgrade_api.pod_state import FINAL
 from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.objects.admitted_pod import NOT_ASKED, Admission
 from hotupgrade_operator.objects.app_init_containers import Reruns
@@ -33,19 +32,21 @@ class Facts:
     replicas: int
     scope: OciScope
     changes_image: bool  # of the pod template
-    changed: frozenset[str]  # the fields that the release changes
     can_change_images: bool  # the chart has images.whole
-    no_twin: str  # why the webhook would give a new pod none
-    refused_image: Why  # why running pods cannot get the image
-    unknown_stop_signal: str  # why the old process would not get its own
-    alone: str  # why the running pods allow no second process
-    identity_sign: str  # see pods/identity.py
-    misread_overlap: str  # which autoscaler would add pods because of a second process
-    admission: Admission  # what other webhooks do to a pod
-    edit: TemplateEdit  # what keeps the changed template from running pods
-    no_injection: str  # why new pods get no launcher
-    begun: frozenset[Way]  # how pods have begun this release: side by side, or stop first
-    has_touched_data: bool  # see delivery/data/data_versions.py; no scaling may change that verdict
+    # A reconcile needs neither: the webhook holds no other change, and IMAGE_CHECKS ask each pod.
+    changed: frozenset[str] = frozenset()  # the fields that the release changes
+    no_twin: str = ""  # why the webhook would give a new pod none
+    # A manifest does not show the rest.
+    refused_image: Why = NO_CAUSE  # why running pods cannot get the image
+    unknown_stop_signal: str = ""  # why the old process would not get its own
+    alone: str = ""  # why the running pods allow no second process
+    identity_sign: str = ""  # see pods/identity.py
+    misread_overlap: str = ""  # which autoscaler would add pods because of a second process
+    admission: Admission = NOT_ASKED  # what other webhooks do to a pod
+    edit: TemplateEdit = NO_EDIT  # what keeps the changed template from running pods
+    no_injection: str = ""  # why new pods get no launcher
+    begun: frozenset[Way] = frozenset()  # how pods have begun it: side by side, or stop first
+    has_touched_data: bool = False  # see data/data_versions.py; no scaling may change that verdict
 
     def __hash__(self) -> int:
         """The cache of `delivery` needs a hash, and a fact with a dict or a list has none."""
@@ -53,7 +54,7 @@ class Facts:
 
     @classmethod
     def of_manifest(
-        cls, spec: HotUpgradeSpec, workload: Workload, *, can_change_images: bool, no_twin: str
+        cls, spec: HotUpgradeSpec, workload: Workload, *, can_change_images: bool
     ) -> Self:
         """These facts give a prediction. Each reconcile also checks the image and the pods."""
         return cls(
@@ -62,19 +63,7 @@ class Facts:
             replicas=workload.replicas or 1,
             scope=scope_of(spec),
             changes_image=follows_workload(spec.artifact),
-            changed=frozenset(),
             can_change_images=can_change_images,
-            no_twin=no_twin,
-            refused_image=NO_CAUSE,
-            unknown_stop_signal="",
-            alone="",
-            identity_sign="",
-            misread_overlap="",
-            admission=NOT_ASKED,
-            edit=NO_EDIT,
-            no_injection="",
-            begun=frozenset(),
-            has_touched_data=False,
         )
 
     @classmethod
@@ -88,7 +77,7 @@ class Facts:
     ) -> Self:
         """`changed` is empty for a new pod. A claim that was not read counts as one for one pod."""
         workload = replace(workload, claims=workload.claims or {})
-        known = cls.of_manifest(spec, workload, can_change_images=can_change_images, no_twin="")
+        known = cls.of_manifest(spec, workload, can_change_images=can_change_images)
         has_image = not changed or "Container.image" in changed
         return replace(known, changed=changed, changes_image=known.changes_image and has_image)
 
@@ -113,9 +102,7 @@ class Facts:
             replicas=workload.replicas or max(nodes, workload.hold.replaced, 1),
             scope=followed or scope_of(spec),
             changes_image=followed is not None or follows_workload(spec.artifact),
-            changed=frozenset(),  # the webhook holds no other change
             can_change_images=seen.can_change_images,
-            no_twin="",  # IMAGE_CHECKS ask each pod
             refused_image=refused_image,
             unknown_stop_signal=unknown_stop_signal,
             alone=_why_alone(spec, seen.pods, begun),
@@ -181,7 +168,7 @@ def _begun(seen: Observation) -> Iterator[Way]:
     for pod in seen.pods:
         if pod.agent and (progress := pod.agent.progress):
             is_new = pod.agent.committed_revision not in settled
-            if is_new or progress.state not in FINAL or pod.is_down:
+            if is_new or pod.open_upgrade or pod.is_down:
                 yield Way.STOP_FIRST if progress.stop_first else Way.SIDE_BY_SIDE
 
 

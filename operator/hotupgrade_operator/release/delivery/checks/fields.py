@@ -8,6 +8,8 @@ contract test compares the rows with Kubernetes' schemas.
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+from hotupgrade_operator.release.model.causes import CauseId as Id
+
 
 @dataclass(frozen=True)
 class Honoured:
@@ -23,7 +25,7 @@ class NoConcern:
 class Checked:
     """Some values or all are an obstacle. `test` shows that the other values are honoured."""
 
-    check: str  # in table.py
+    cause: Id  # of a row in table.py
     test: str = ""
 
 
@@ -35,16 +37,16 @@ _PARTS = NoConcern("its fields have rows of their own")
 _SAME_POD = NoConcern("it applies to the pod, which stays, and a new pod would get the same")
 _SAME_CONTAINER = NoConcern("the new process inherits it from the container")
 _CONTROLLER = NoConcern("the workload's controller goes on creating and deleting pods by it")
-_AVAILABLE = Checked("no_unavailable_pod", "unit/operator/release/delivery/hot/test_stop_first.py")
+_AVAILABLE = Checked(Id.MAX_UNAVAILABLE, "unit/operator/release/delivery/hot/test_stop_first.py")
 _SURGE = NoConcern("no pod is added; the HotUpgrade's strategy limits the second processes")
 _NOT_HELD = Honoured("unit/operator/admission/holds/test_changed_workload.py")
-_NOT_INJECTED = Checked("no_launcher")
-_LASTING = Checked("lasting_volumes")
+_NOT_INJECTED = Checked(Id.NO_LAUNCHER)
+_LASTING = Checked(Id.DATA_VOLUME)
 _SETTINGS = Honoured("e2e/test_fresh_settings.py")
-_COMPARED = Checked("required_restart", "e2e/test_image_contents.py")
+_COMPARED = Checked(Id.REQUIRES_RESTART, "e2e/test_image_contents.py")
 _PROBED = Honoured("unit/operator/objects/test_default_probes.py")
-_ASKED = Checked("probes", "functional/agent/probe/test_grpc_and_exec_probes.py")
-_STOPPED = Checked("termination", "unit/operator/release/delivery/checks/test_termination.py")
+_ASKED = Checked(Id.UNUSABLE_PROBE, "functional/agent/probe/test_grpc_and_exec_probes.py")
+_STOPPED = Checked(Id.PRE_STOP_HOOK, "unit/operator/release/delivery/checks/test_termination.py")
 _WORKLOAD: Mapping[str, Verdict] = {
     "template": _PARTS,
     "selector": _CONTROLLER,
@@ -60,7 +62,7 @@ _ROWS: Mapping[str, Mapping[str, Verdict]] = {
         "paused": _NOT_HELD,
         "progressDeadlineSeconds": Honoured("e2e/test_pipelines.py"),
     },
-    "DeploymentStrategy": {"type": Checked("recreate"), "rollingUpdate": _PARTS},
+    "DeploymentStrategy": {"type": Checked(Id.RECREATE), "rollingUpdate": _PARTS},
     "RollingUpdateDeployment": {"maxSurge": _SURGE, "maxUnavailable": _AVAILABLE},
     "StatefulSetSpec": {
         **_WORKLOAD,
@@ -71,7 +73,7 @@ _ROWS: Mapping[str, Mapping[str, Verdict]] = {
         "volumeClaimTemplates": _LASTING,
     },
     "StatefulSetUpdateStrategy": {
-        "type": Checked("recreate", _NOT_HELD.test),
+        "type": Checked(Id.RECREATE, _NOT_HELD.test),
         "rollingUpdate": _PARTS,
     },
     "RollingUpdateStatefulSetStrategy": {"partition": _NOT_HELD, "maxUnavailable": _AVAILABLE},
@@ -82,12 +84,12 @@ _ROWS: Mapping[str, Mapping[str, Verdict]] = {
     "PodTemplateSpec": {"metadata": _SETTINGS, "spec": _PARTS},
     "PodSpec": {
         "containers volumes": _PARTS,
-        "initContainers": Checked("cannot_run", "e2e/test_init_containers.py"),
-        "readinessGates": Checked("readiness_gates"),
-        "resourceClaims": Checked("devices"),
+        "initContainers": Checked(Id.INIT_CANNOT_RUN, "e2e/test_init_containers.py"),
+        "readinessGates": Checked(Id.READINESS_GATE),
+        "resourceClaims": Checked(Id.DEVICE),
         "hostNetwork os restartPolicy": _NOT_INJECTED,
-        "runtimeClassName": Checked("not_capable"),
-        "resources": Checked("no_memory", "unit/operator/clients/test_pod_memory.py"),
+        "runtimeClassName": Checked(Id.NOT_CAPABLE),
+        "resources": Checked(Id.MEMORY_LIMIT, "unit/operator/clients/test_pod_memory.py"),
         "imagePullSecrets": Honoured("e2e/test_images.py"),
         "terminationGracePeriodSeconds": _STOPPED,
         "activeDeadlineSeconds ephemeralContainers": NoConcern("a template may not have it"),
@@ -106,12 +108,14 @@ _ROWS: Mapping[str, Mapping[str, Verdict]] = {
         "imagePullPolicy": Honoured("e2e/test_images.py"),
         "command args": Honoured("test_command_is_prefixed_and_arguments_stay"),
         "env envFrom": _SETTINGS,
-        "ports": Checked("ports", "e2e/test_upgrade_under_load.py"),
-        "resources": Checked("devices", "e2e/test_memory_limit.py"),
-        "volumeDevices": Checked("devices"),
+        "ports": Checked(Id.SCTP_PORT, "e2e/test_upgrade_under_load.py"),
+        "resources": Checked(Id.DEVICE, "e2e/test_memory_limit.py"),
+        "volumeDevices": Checked(Id.DEVICE),
         "resizePolicy": Honoured("functional/operator/clients/test_resizes.py"),
         "restartPolicy": _NOT_INJECTED,
-        "restartPolicyRules": Checked("twin", "test_kubelet_that_goes_by_the_exit_code_sees_each"),
+        "restartPolicyRules": Checked(
+            Id.CONTAINER_CANNOT_RESTART, "test_kubelet_that_goes_by_the_exit_code_sees_each"
+        ),
         "workingDir": Honoured("functional/launcher/core/test_folders.py"),
         "stdin stdinOnce tty": Honoured("functional/launcher/kernel/test_terminal.py"),
         "name securityContext terminationMessagePath terminationMessagePolicy": _SAME_CONTAINER,
@@ -128,10 +132,10 @@ _ROWS: Mapping[str, Mapping[str, Verdict]] = {
     "TCPSocketAction": {"host port": _ASKED},
     "GRPCAction": {"mode port": _ASKED, "service": Honoured(_ASKED.test)},
     "Lifecycle": {
-        "postStart": Checked("post_start"),
+        "postStart": Checked(Id.POST_START_HOOK),
         "preStop": _PARTS,
         "stopSignal": Checked(
-            "stop_signal", "unit/operator/release/delivery/checks/test_image_process.py"
+            Id.UNKNOWN_STOP_SIGNAL, "unit/operator/release/delivery/checks/test_image_process.py"
         ),
     },
     "LifecycleHandler": {  # of preStop
@@ -140,15 +144,15 @@ _ROWS: Mapping[str, Mapping[str, Verdict]] = {
     },
     "VolumeMount": {
         "readOnly": _LASTING,
-        "subPath subPathExpr": Checked("failed_in_pod", _SETTINGS.test),
+        "subPath subPathExpr": Checked(Id.HAND_OVER_FAILED, _SETTINGS.test),
         "name mountPath mountPropagation recursiveReadOnly bindMountOptions": _SAME_CONTAINER,
     },
     "Volume": {
         "name": _SAME_POD,
         "configMap secret projected downwardAPI": _SETTINGS,
-        "gitRepo image": Checked("fetched_volumes"),
+        "gitRepo image": Checked(Id.FETCHED_VOLUME),
         "emptyDir ephemeral": Checked(
-            "failed_in_pod", "functional/agent/upgrade/test_conflicts.py"
+            Id.HAND_OVER_FAILED, "functional/agent/upgrade/test_conflicts.py"
         ),
         " ".join(NETWORK_VOLUMES): _LASTING,
         "persistentVolumeClaim hostPath csi flexVolume awsElasticBlockStore azureDisk cinder fc "
@@ -158,8 +162,8 @@ _ROWS: Mapping[str, Mapping[str, Verdict]] = {
     # https://github.com/opencontainers/image-spec/blob/main/config.md
     "ImageConfig": {
         "User Env WorkingDir Volumes": _COMPARED,
-        "Entrypoint Cmd": Checked("required_restart", "e2e/test_image_commands.py"),
-        "StopSignal": Checked("stop_signal", "e2e/test_image_commands.py"),
+        "Entrypoint Cmd": Checked(Id.REQUIRES_RESTART, "e2e/test_image_commands.py"),
+        "StopSignal": Checked(Id.UNKNOWN_STOP_SIGNAL, "e2e/test_image_commands.py"),
         "ExposedPorts Labels ArgsEscaped Healthcheck Memory MemorySwap CpuShares": NoConcern(
             "it has no effect on a Linux container in Kubernetes"
         ),

@@ -1,17 +1,20 @@
-"""Checks whether two processes of the app may run at a time: spec.handoff.overlap.
+"""Checks whether two processes of the app may run at a time, or else the old one can stop first.
 
-Where Kubernetes gives something to one pod at a time, the program may rely on being alone.
+Where Kubernetes gives something to one pod at a time, the program may rely on being alone. A stop
+must take no more pods down than the workload allows, and leave no old version on new data.
 """
 
 from collections.abc import Iterator
 
-from hotupgrade_api.handoff import Overlap
+from hotupgrade_api.handoff import GoBack, HandoffMode, Overlap
 from hotupgrade_api.strategy import StrategyType
 from hotupgrade_operator.objects.kube import pod_template
 from hotupgrade_operator.objects.kube.pod_template import Container, Mount, VolumeSource
+from hotupgrade_operator.objects.kube.rollout_rules import RolloutRules
 from hotupgrade_operator.release.delivery.checks.facts import Facts
 from hotupgrade_operator.release.delivery.checks.fields import NETWORK_VOLUMES
 from hotupgrade_operator.release.model.delivery import OVERLAP_FIELD, Finding, Way
+from hotupgrade_operator.release.model.image_source import scope_image_command
 
 ALLOW = "set spec.handoff.overlap to Allow if two processes may run at a time"
 ADD_OVERLAP = (
@@ -19,6 +22,8 @@ ADD_OVERLAP = (
     "generator, add `overlap: Never`"
 )
 DEVICE_FILES = ("BlockDevice", "CharDevice")  # types of a hostPath
+MUST_STOP = "the old process must stop first"
+USE_PODS = "use setPods, or spec.trafficRouting"
 
 
 def missing(facts: Facts) -> Iterator[Finding]:
@@ -156,3 +161,74 @@ def _is_shared(facts: Facts, mount: Mount, source: VolumeSource) -> bool | None:
 
 def _name(mount: Mount) -> str:
     return f"volumeMounts[name={mount.name}]"
+
+
+def mode(facts: Facts) -> Iterator[Finding]:
+    if (name := facts.spec.handoff.mode) in (HandoffMode.ACTIVATION, HandoffMode.SIGNAL):
+        yield Finding("", f"{MUST_STOP}, which mode {name} cannot do", "use mode Transparent")
+
+
+def no_unavailable_pod(facts: Facts) -> Iterator[Finding]:
+    rules = facts.rules
+    field = f"spec.{rules.kind.strategy_field}.rollingUpdate.maxUnavailable"
+    if not rules.unavailable and rules.is_rounded_to_zero:
+        why = f"allows 0 of {rules.replicas} pods to be down, and {MUST_STOP}"
+        yield Finding(field, why, "set it to 1, or spec.handoff.overlap to Never, to allow that")
+    elif not rules.unavailable:
+        yield Finding(field, f"is 0, and {MUST_STOP}", "set it to 1")
+
+
+def steps(facts: Facts) -> Iterator[Finding]:
+    is_all_or_none = facts.rules.recreates and facts.replicas > 1
+    for index, step in enumerate(facts.spec.strategy.steps):
+        field = f"spec.strategy.steps[{index}]"
+        is_share = step.set_weight not in (None, 100)
+        if is_all_or_none and (is_share or step.set_pods not in (None, "100%")):
+            why = f"{field} needs two versions at a time, and the workload's strategy is Recreate"
+            yield Finding("", why, "remove the step")
+        elif is_share and facts.spec.traffic_routing is None:
+            why = f"{field}.setWeight needs two processes in a pod, and {MUST_STOP}"
+            yield Finding("", why, USE_PODS)
+
+
+def goes_back(facts: Facts) -> bool:
+    """Returns whether the previous version starts again after a failure: spec.handoff.goBack."""
+    choice = facts.spec.handoff.go_back
+    if choice is not GoBack.AUTO:
+        return choice is GoBack.ALWAYS
+    is_known = bool(facts.app.name) and not facts.workload.is_unreadable
+    return is_known and not (facts.has_touched_data or data_at_risk(facts))
+
+
+def data_at_risk(facts: Facts) -> str:
+    """Names data that a failed version may have migrated, and that the workload's own rollout would
+    not show to the previous one. No check can tell that an app has no database elsewhere."""
+    own = RolloutRules.of(facts.spec.workload_ref.kind, facts.workload.spec, facts.replicas)
+    mounts = [mount for mount, _ in lasting_mounts(facts)]
+    if own.unavailable:  # otherwise a halt would cost a pod that Kubernetes keeps serving
+        mounts += facts.reruns.kept_scratch()
+    if mounts:
+        return f"the data in {', '.join(mount.mount_path for mount in mounts)}"
+    # A DaemonSet's number of pods is an accident of the cluster, and its manifest does not have it.
+    stops_all = not (own.kind.is_per_node or own.surge) and own.unavailable >= own.replicas
+    return "a database" if stops_all else ""
+
+
+def migration(facts: Facts) -> Iterator[Finding]:
+    """No single write gives both such an init container and the app's files the new version."""
+    for init, run in zip(facts.reruns.containers, facts.reruns.runs(), strict=True):
+        if run.changes_data and not (goes_back(facts) or facts.begun):
+            why = "writes a persistent volume, which a reboot could leave to the old version"
+            command = scope_image_command(facts.spec.workload_ref)
+            yield Finding(init.path, why, f"use scope Image: {command}")
+
+
+def named_version(facts: Facts) -> Iterator[Finding]:
+    """Only the webhook gives such a version to a new pod, so a rolling update is no safer."""
+    is_named = facts.spec.artifact and not facts.changes_image
+    if is_named and lasting_mounts(facts) and not goes_back(facts):
+        why = (
+            "while no operator answers, no new pod starts; in a cluster without hotupgrade, a "
+            "restored workload creates pods that start the image's older program on the data"
+        )
+        yield Finding("", why, "follow the workload's image in spec.artifact", warning=True)

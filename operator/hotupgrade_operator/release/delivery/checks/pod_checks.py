@@ -5,13 +5,19 @@ Each check returns why a pod cannot, or an empty text.
 
 from collections.abc import Collection, Iterable, Mapping
 
-from hotupgrade_api.handoff import HandoffResources
+from hotupgrade_api.artifact import is_whole_image
+from hotupgrade_api.handoff import Handoff, HandoffResources
 from hotupgrade_api.image_copy import image_digest
+from hotupgrade_api.launcher_status import Mode, ProcessGeneration, ProcessState
+from hotupgrade_api.resource_status import PreflightLevel
 from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_api.strategy import StrategyType
 from hotupgrade_operator.objects.records.image_container import NO_PERMISSION, reader_name
+from hotupgrade_operator.release.delivery.checks.overlap_checks import MUST_STOP
+from hotupgrade_operator.release.model.causes import NO_CAUSE, CauseId, Why
 from hotupgrade_operator.release.model.image_source import image_source
-from hotupgrade_operator.release.model.observation import PodObservation
+from hotupgrade_operator.release.model.observation import Observation, PodObservation
+from hotupgrade_operator.release.model.revisions import STABLE
 from hotupgrade_operator.release.model.wanted import AssessedPod
 from hotupgrade_operator.release.pods import second_process, standing
 
@@ -22,6 +28,8 @@ NO_HOT_RESTART = "it cannot restart hot"
 # Kubernetes never removes one, and their results share 12 KiB.
 MOST_CONTAINERS = 100
 MOST_IMAGES = 10  # of one pod: the kubelet removes no image that one of its containers has had
+CONSEQUENCE = "during a probe, the old version may answer in place of the new one"
+SET_FALSE = "set spec.handoff.callsItself to false if the probe needs no such call"
 
 
 def no_launcher(_: HotUpgradeSpec, pod: PodObservation) -> str:
@@ -100,8 +108,7 @@ def no_copy(spec: HotUpgradeSpec, pod: PodObservation) -> str:
     source = image_source(spec.artifact)
     own = pod.copiers(source) if source else []
     why = own[-1].problem if own and own[-1].finished_at else ""
-    if pod.image_container_forbidden:
-        why = pod.image_container_error
+    why = forbidden_container([pod]) or why
     return f"{pod.name} cannot get a copy: {why}" if why else ""
 
 
@@ -131,12 +138,17 @@ def no_image_change(_: HotUpgradeSpec, pod: PodObservation) -> str:
     return f"{pod.name}: {why}" if why else ""
 
 
-def too_many_images(pod: PodObservation, digest: str) -> str:
-    """Counts the images that the pod keeps on its node. `digest` is that of the next image."""
-    kept = {pod.first_image_key, *(image_digest(each.image) for each in pod.image_containers)}
-    if (count := len(kept - {"", digest})) < MOST_IMAGES:
-        return ""
-    return f"{pod.name} keeps {count} images on its node, which only a new pod frees"
+def too_many_images(seen: Observation, spec: HotUpgradeSpec, digest: str) -> Why:
+    """Returns why the image with this digest is to come in new pods, although it could come hot.
+    It is asked once, before the image begins, and never applies to HotOnly or to a way back."""
+    stable = (image_source(each.artifact) for each in seen.memory.history if each.result == STABLE)
+    had = {image_digest(each.ref) for each in stable if each} | {p.image_digest for p in seen.pods}
+    for pod in seen.pods if spec.strategy.may_roll and digest not in had else ():
+        kept = {pod.first_image_key, *(image_digest(each.image) for each in pod.image_containers)}
+        if (count := len(kept - {"", digest})) >= MOST_IMAGES and not pod.terminating:
+            why = f"{pod.name} keeps {count} images on its node, which only a new pod frees"
+            return Why(CauseId.TOO_MANY_IMAGES, why)
+    return NO_CAUSE
 
 
 def missing_twin(pod: PodObservation) -> str:
@@ -156,9 +168,8 @@ def no_restart(
             return f"container {container} uses {name}, and would not start again"
     if not kinds <= {*pod.watches}:
         return "it was created before spec.restartOn, and would miss the next change"
-    if pod.image_container_forbidden:
+    if error := forbidden_container([pod]):
         advice = "; install the chart with images.enabled: true"
-        error = pod.image_container_error
         return f"{MAY_NOT_UPGRADE}: {error}{advice if NO_PERMISSION in error else ''}"
     own = [each for each in pod.image_containers if each.name.startswith(reader_name(revision))]
     if not own and len(pod.image_containers) >= MOST_CONTAINERS:
@@ -169,10 +180,8 @@ def no_restart(
 def _why_no_image_change(pod: PodObservation) -> str:
     if pod.twin is None:
         return missing_twin(pod)
-    if pod.image_container_forbidden:
-        return f"{MAY_NOT_UPGRADE}: {pod.image_container_error}"
-    if pod.image_change_refused:
-        return f"{MAY_NOT_UPGRADE}: {pod.image_change_refused}"
+    if refused := forbidden_container([pod]) or pod.image_change_refused:
+        return f"{MAY_NOT_UPGRADE}: {refused}"
     if pod.twin.became_unready:
         name = pod.twin.of(pod.twin.changes.role).name
         return (
@@ -182,3 +191,68 @@ def _why_no_image_change(pod: PodObservation) -> str:
     if pod.twin.app.status.image_id and not pod.twin.first_digest:
         return f"its node reports no digest of {pod.first_image}, which a rollback would need"
     return ""
+
+
+def unable_pod(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
+    needs_twin = is_whole_image(spec.artifact) and not pod.restarts_in_place
+    if pod.may_overlap:
+        is_short = pod.has_keeper and needs_twin
+        return f"{pod.name}: its twin was made only to keep the sockets" if is_short else ""
+    if pod.record.stop_first or (pod.probes_are_gated and not needs_twin):
+        return ""
+    remedy = "with spec.handoff.overlap Never, a new pod can, unless a probe names a host"
+    return f"{pod.name}: {MUST_STOP}, and the pod was not created for that; {remedy}"
+
+
+def no_version_starts(_: HotUpgradeSpec, pod: PodObservation) -> str:
+    """If the previous version fails too, the pod is the cause, as with a leftover file."""
+    back, failed = pod.recovery, pod.progress
+    if back and failed and back.revision != failed.revision and back.failures:
+        return f"{pod.name}: the previous version does not start in it either: {back.message}"
+    return ""
+
+
+def mixed_versions(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
+    """The old version must not answer a probe of the new one through a call between servers.
+    sidecar/launcher/README.md has the cases: "Calls between servers in one container"."""
+    level, why = old_version_may_answer(spec.handoff, pod) or (None, "")
+    return f"{pod.name}: {why}" if level is PreflightLevel.BLOCK else ""
+
+
+def old_version_may_answer(handoff: Handoff, pod: AssessedPod) -> tuple[PreflightLevel, str] | None:
+    """Blocks if the program's listeners suggest that it calls itself, or warns if a setting asks
+    for that risk. If a call is only possible, the note passes. It returns None if the launcher
+    keeps every call within its version."""
+    launcher = pod.launcher
+    if launcher is None or launcher.mode is Mode.PLAIN or not pod.may_overlap:
+        return None
+    serving = [each for each in launcher.generations if each.state is ProcessState.SERVING]
+    if not serving:
+        return None
+    asked = "" if handoff.calls_itself else "spec.handoff.callsItself is false"
+    if launcher.mode is not Mode.TRANSPARENT:
+        asked = f"the mode is {launcher.mode.value}"
+    call, is_likely = _unseparated_call(serving[-1], asked)
+    text = f"{call} {CONSEQUENCE}"
+    if not is_likely:
+        return (PreflightLevel.PASSED, text) if call else None
+    if asked or pod.ends_as_begun:
+        return PreflightLevel.WARN, text
+    return PreflightLevel.BLOCK, f"{text}; {SET_FALSE}"
+
+
+def _unseparated_call(process: ProcessGeneration, why: str) -> tuple[str, bool]:
+    """Returns the condition on which a call reaches the other version, and whether it is likely."""
+    if process.hidden and not why:
+        why = "the launcher may not inspect all processes of the program"
+    sockets = process.sockets
+    # One port with several addresses, as for IPv4 and IPv6, is one server.
+    if why and len({s.address.rpartition(":")[2] for s in sockets if not s.takes_datagrams}) > 1:
+        return f"{why}: if one server of the program calls another", True
+    datagrams = [socket for socket in sockets if socket.takes_datagrams]
+    local = [socket for socket in datagrams if socket.is_local]
+    if local and len(sockets) > 1:
+        return f"if the program sends to {local[0].address}", True
+    if why:
+        return f"{why}: if the program calls itself", False
+    return (f"if the program sends to {datagrams[0].address}" if datagrams else ""), False

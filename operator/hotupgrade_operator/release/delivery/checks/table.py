@@ -21,22 +21,18 @@ row's ID and the check's message to status.upgrades:
 tools/rolling_causes.py has the cause and the cure of each ID, for the manual.
 """
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from functools import lru_cache
 
 from hotupgrade_api.analysis import has_metrics
 from hotupgrade_api.artifact import OciScope
-from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.release.delivery.checks import (
-    cluster_checks,
     init_checks,
     lifecycle_checks,
     overlap_checks,
-    own_server_checks,
     pod_checks,
-    stop_checks,
     workload_checks,
 )
 from hotupgrade_operator.release.delivery.checks.facts import Facts, scope_of
@@ -55,9 +51,7 @@ from hotupgrade_operator.release.model.delivery import (
     Obstacles,
     Way,
 )
-from hotupgrade_operator.release.model.image_source import image_source
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
-from hotupgrade_operator.release.model.revisions import STABLE
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.pods.standing import (
     Standing,
@@ -69,11 +63,16 @@ from hotupgrade_operator.release.pods.standing import (
 
 @dataclass(frozen=True)
 class Check:
-    find: Callable[[Facts], Iterator[Finding]]
+    find: Callable[[Facts], Iterable[Finding]]
     id: Id | None  # None: it only warns
     reported_as: Report | None = None  # None: it is about one release, or the user's wish
     cause: Cause = Cause.REQUIRES_RESTART
     excludes: frozenset[Way] = HOT
+
+
+def _fact(why: Callable[[Facts], str]) -> Callable[[Facts], Iterable[Finding]]:
+    """Makes a check of a fact that is its own message."""
+    return lambda facts: [Finding("", why(facts))] if why(facts) else []
 
 
 STOP_WITH_PATH, TWIN = frozenset({Way.STOP_FIRST}), frozenset({Way.TWIN})
@@ -88,44 +87,44 @@ ALONE = (
     Check(overlap_checks.no_surge, Id.NO_SURGE, Report.OVERLAP, Cause.NO_OVERLAP),
     Check(overlap_checks.one_identity, Id.ONE_IDENTITY, Report.OVERLAP, Cause.NO_OVERLAP),
     Check(overlap_checks.never, Id.OVERLAP_NEVER, Report.OVERLAP, Cause.NO_OVERLAP),
-    Check(stop_checks.found_in_pods, Id.LOCK_OR_WORKER, cause=Cause.NO_OVERLAP),
+    Check(_fact(lambda facts: facts.alone), Id.LOCK_OR_WORKER, cause=Cause.NO_OVERLAP),
 )
 # For all pods. The first obstacle is the one that the status names.
 CHECKS = (
     Check(workload_checks.rolling_strategy, Id.ROLLING_STRATEGY, cause=Cause.ROLLING_UPDATE),
     Check(
-        cluster_checks.suspended_injection,
+        workload_checks.suspended_injection,
         Id.INJECTION_SUSPENDED,
         Report.INJECTION,
         Cause.NOT_INJECTED,
     ),
-    Check(cluster_checks.on_delete, Id.ON_DELETE, Report.ROLLOUT),
-    Check(cluster_checks.owner, None, Report.ROLLOUT),
-    Check(cluster_checks.kernels, Id.OLD_KERNEL, Report.NODES, Cause.NOT_CAPABLE, OVERLAPPING),
+    Check(workload_checks.on_delete, Id.ON_DELETE, Report.ROLLOUT),
+    Check(workload_checks.owner, None, Report.ROLLOUT),
+    Check(workload_checks.kernels, Id.OLD_KERNEL, Report.NODES, Cause.NOT_CAPABLE, OVERLAPPING),
     Check(
-        cluster_checks.kernels_for_a_stop,
+        workload_checks.kernels_for_a_stop,
         Id.OLD_KERNEL_FOR_STOP,
         Report.NODES,
         Cause.NOT_CAPABLE,
         STOPPING,
     ),
-    Check(stop_checks.mode, Id.MODE_CANNOT_STOP, Report.OVERLAP, Cause.NO_OVERLAP, STOPPING),
+    Check(overlap_checks.mode, Id.MODE_CANNOT_STOP, Report.OVERLAP, Cause.NO_OVERLAP, STOPPING),
     Check(
-        stop_checks.no_unavailable_pod,
+        overlap_checks.no_unavailable_pod,
         Id.MAX_UNAVAILABLE,
         Report.OVERLAP,
         Cause.NO_OVERLAP,
         STOPPING,
     ),
-    Check(stop_checks.steps, Id.STEP_NEEDS_OVERLAP, Report.OVERLAP, Cause.NO_OVERLAP, STOPPING),
-    Check(stop_checks.migration, Id.INIT_MIGRATES, Report.POD_START, excludes=STOP_WITH_PATH),
-    Check(stop_checks.named_version, None, Report.POD_START, excludes=STOPPING),
+    Check(overlap_checks.steps, Id.STEP_NEEDS_OVERLAP, Report.OVERLAP, Cause.NO_OVERLAP, STOPPING),
+    Check(overlap_checks.migration, Id.INIT_MIGRATES, Report.POD_START, excludes=STOP_WITH_PATH),
+    Check(overlap_checks.named_version, None, Report.POD_START, excludes=STOPPING),
     Check(workload_checks.edited_template, Id.TEMPLATE_CHANGED),
-    Check(workload_checks.used_label, Id.LABEL_IN_USE),
+    Check(_fact(lambda facts: facts.edit.used_label), Id.LABEL_IN_USE),
     Check(workload_checks.required_restart, Id.REQUIRES_RESTART),
-    Check(cluster_checks.refused_pod, Id.POD_REFUSED),
-    Check(cluster_checks.changed_by_others, Id.WEBHOOK_VALUE),
-    Check(cluster_checks.added_at_start, Id.WEBHOOK_AT_START, Report.ADMISSION),
+    Check(workload_checks.refused_pod, Id.POD_REFUSED),
+    Check(workload_checks.changed_by_others, Id.WEBHOOK_VALUE),
+    Check(workload_checks.added_at_start, Id.WEBHOOK_AT_START, Report.ADMISSION),
     Check(workload_checks.unreadable_template, Id.UNREADABLE_TEMPLATE, Report.UNKNOWN_FIELDS),
     Check(workload_checks.changed_unknown_fields, Id.UNKNOWN_FIELD),
     Check(lifecycle_checks.post_start, Id.POST_START_HOOK, Report.POD_START, excludes=NOT_KEEPER),
@@ -137,7 +136,7 @@ CHECKS = (
     Check(init_checks.cannot_run, Id.INIT_CANNOT_RUN, Report.POD_START),
     Check(init_checks.other_repository, Id.INIT_REPOSITORY),
     Check(init_checks.memory, Id.INIT_MEMORY, Report.POD_START, excludes=OVERLAPPING),
-    Check(workload_checks.stop_signal, Id.UNKNOWN_STOP_SIGNAL, Report.STOP_SIGNAL),
+    Check(_fact(lambda f: f.unknown_stop_signal), Id.UNKNOWN_STOP_SIGNAL, Report.STOP_SIGNAL),
     Check(workload_checks.ports, Id.SCTP_PORT, Report.PORTS),
     Check(lifecycle_checks.probes, Id.UNUSABLE_PROBE, Report.PROBES),
     Check(
@@ -160,7 +159,7 @@ CHECKS = (
     ),
     Check(workload_checks.twin, Id.CONTAINER_CANNOT_RESTART, Report.TWIN, excludes=WHOLE),
     Check(workload_checks.second_container, Id.SECOND_CONTAINER, Report.TWIN, excludes=TWIN),
-    Check(workload_checks.no_twin, Id.NO_TWIN, Report.TWIN, excludes=WHOLE),
+    Check(_fact(lambda facts: facts.no_twin), Id.NO_TWIN, Report.TWIN, excludes=WHOLE),
     Check(overlap_checks.missing, Id.OVERLAP_MISSING, Report.OVERLAP, excludes=OVERLAPPING),
     Check(overlap_checks.autoscaler, Id.AUTOSCALER, Report.AUTOSCALERS, excludes=OVERLAPPING),
     Check(workload_checks.folder, None, Report.SCOPE, excludes=HOT - WHOLE),
@@ -168,32 +167,26 @@ CHECKS = (
     Check(workload_checks.present_unknown_fields, None, Report.UNKNOWN_FIELDS),
 )
 # For each pod, while a followed image is held. An obstacle in one pod applies to all.
+_OF_ANY_SCOPE = (
+    (pod_checks.no_init_container, Id.INIT_CANNOT_START),
+    (pod_checks.abandoned_container, Id.ABANDONED_CONTAINER),
+)
 IMAGE_CHECKS = {
-    OciScope.PATH: (
-        (pod_checks.no_copy, Id.NO_COPY),
-        (pod_checks.no_init_container, Id.INIT_CANNOT_START),
-        (pod_checks.abandoned_container, Id.ABANDONED_CONTAINER),
-    ),
-    OciScope.IMAGE: (
-        (pod_checks.no_image_change, Id.NO_IMAGE_CHANGE),
-        (pod_checks.no_init_container, Id.INIT_CANNOT_START),
-        (pod_checks.abandoned_container, Id.ABANDONED_CONTAINER),
-    ),
+    OciScope.PATH: ((pod_checks.no_copy, Id.NO_COPY), *_OF_ANY_SCOPE),
+    OciScope.IMAGE: ((pod_checks.no_image_change, Id.NO_IMAGE_CHANGE), *_OF_ANY_SCOPE),
 }
-# The same, but only once, before an image begins. They never apply to HotOnly or to a way back.
-NEW_IMAGE_CHECKS = ((pod_checks.too_many_images, Id.TOO_MANY_IMAGES),)
 # For each pod with this standing. One with another standing keeps the way that it began.
 POD_CHECKS: dict[Standing, list[tuple[Callable[[HotUpgradeSpec, AssessedPod], str], Id, Cause]]] = {
     Standing.WAITING: [
-        (stop_checks.unable_pod, Id.POD_CANNOT_STOP, Cause.NO_OVERLAP),
+        (pod_checks.unable_pod, Id.POD_CANNOT_STOP, Cause.NO_OVERLAP),
         (lifecycle_checks.unhonoured_in_pod, Id.POD_PROBE_OR_HOOK, Cause.NOT_CAPABLE),
         (pod_checks.no_cpu, Id.CPU_LIMIT, Cause.NOT_CAPABLE),
         (pod_checks.no_memory, Id.MEMORY_LIMIT, Cause.MEMORY_HEADROOM),
         (pod_checks.no_room_beside_sidecars, Id.POD_MEMORY_LIMIT, Cause.NOT_CAPABLE),
-        (own_server_checks.mixed_versions, Id.OWN_SERVERS, Cause.NOT_CAPABLE),
+        (pod_checks.mixed_versions, Id.OWN_SERVERS, Cause.NOT_CAPABLE),
     ],
     Standing.FAILED: [
-        (stop_checks.no_version_starts, Id.NO_VERSION_STARTS, Cause.NOT_CAPABLE),
+        (pod_checks.no_version_starts, Id.NO_VERSION_STARTS, Cause.NOT_CAPABLE),
         (pod_checks.failed_in_pod, Id.HAND_OVER_FAILED, Cause.HAND_OVER_FAILED),
         (pod_checks.incomplete_program, Id.PROGRAM_INCOMPLETE, Cause.HAND_OVER_FAILED),
     ],
@@ -218,9 +211,11 @@ def delivery(facts: Facts) -> Delivery:
     found = of_overlap + _found(facts, checks)
     obstacles = tuple(_with_reason(each, reasons) for each in found if not each.finding.warning)
     # A pod is made to stop first only for what its template shows.
-    obstacles = obstacles or _of_admitted_pod(facts, checks if reasons else [*ALONE, *checks])
+    if not obstacles and (admitted := facts.as_admitted()):
+        of_pod = _found(admitted, checks if reasons else [*ALONE, *checks])
+        obstacles = tuple(_as_admitted(each) for each in of_pod if not each.finding.warning)
     otherwise = Way.ROLLING if facts.spec.strategy.may_roll else None
-    goes_back = stop_checks.goes_back(facts)
+    goes_back = overlap_checks.goes_back(facts)
     can_replace = _can_replace_pods(facts, keeps_data=bool(reasons) and not goes_back)
     return Delivery(
         way=otherwise if obstacles else hot,
@@ -254,21 +249,9 @@ def distance(found: CheckResults) -> tuple[int, int]:
     return sum(not each.remedy for each in left), len(left)
 
 
-def _of_admitted_pod(facts: Facts, checks: Iterable[Check]) -> tuple[Obstacle, ...]:
-    admitted = facts.as_admitted()
-    found = (
-        [each for each in _found(admitted, checks) if not each.finding.warning] if admitted else []
-    )
-    return tuple(
-        Obstacle(
-            each.cause,
-            Finding(
-                "", f"as other webhooks change the pod, {each.finding.fact}", id=each.finding.id
-            ),
-            Report.ADMISSION,
-        )
-        for each in found
-    )
+def _as_admitted(obstacle: Obstacle) -> Obstacle:
+    text = f"as other webhooks change the pod, {obstacle.finding.fact}"
+    return Obstacle(obstacle.cause, Finding("", text, id=obstacle.finding.id), Report.ADMISSION)
 
 
 def _with_reason(obstacle: Obstacle, reasons: tuple[Obstacle, ...]) -> Obstacle:
@@ -315,31 +298,17 @@ def image_obstacle(spec: HotUpgradeSpec, observed: Iterable[PodObservation]) -> 
     return next(filter(None, found), NO_CAUSE)
 
 
-def new_image_obstacle(seen: Observation, spec: HotUpgradeSpec, digest: str) -> Why:
-    """Returns why the image with this digest is to come in new pods, although it could come hot."""
-    stable = (image_source(each.artifact) for each in seen.memory.history if each.result == STABLE)
-    had = {image_digest(each.ref) for each in stable if each} | {p.image_digest for p in seen.pods}
-    if digest in had or not spec.strategy.may_roll:
-        return NO_CAUSE
-    present = (pod for pod in seen.pods if not pod.terminating)
-    found = (Why(cause, check(pod, digest)) for pod in present for check, cause in NEW_IMAGE_CHECKS)
-    return next(filter(None, found), NO_CAUSE)
-
-
 def pod_obstacles(wanted: Wanted, standings: Standings) -> Obstacles:
     """Returns the first obstacle of each pod that has not begun, and cannot go hot."""
     if of_all := wanted.delivery.obstacles:
         # A step would wait without end for a pod that has begun, but cannot go on.
         stuck = (pod for pod, at in standings if at in POD_CHECKS or waits_in_vain(pod, at))
         return {pod.name: of_all[0] for pod in stuck}
-    left = [(pod, standing) for pod, standing in standings if standing in POD_CHECKS]
-    found = {
-        pod.name: why for pod, standing in left if (why := _of_pod(wanted.spec, pod, standing))
-    }
+    left = [(pod, at) for pod, at in standings if at in POD_CHECKS]
+    found = {pod.name: why for pod, at in left if (why := _of_pod(wanted.spec, pod, at))}
+    # No pod is to stop twice, or out of order.
     is_new = not wanted.delivery.may_overlap and wanted.is_under_way
-    if (
-        found and is_new and wanted.spec.strategy.may_roll
-    ):  # no pod is to stop twice, or out of order
+    if found and is_new and wanted.spec.strategy.may_roll:
         return {pod.name: found.get(pod.name, next(iter(found.values()))) for pod, _ in left}
     failed = [name for name, each in found.items() if each.cause is Cause.HAND_OVER_FAILED]
     if not failed:
@@ -347,7 +316,7 @@ def pod_obstacles(wanted: Wanted, standings: Standings) -> Obstacles:
     text = f"in {len(failed)} pods, {found[failed[0]].message}"
     counted = Obstacle(Cause.HAND_OVER_FAILED, Finding("", text, id=found[failed[0]].finding.id))
     found |= dict.fromkeys(failed, counted)
-    did_harm = any(killed_for_memory(pod) for pod, where in left if where is Standing.FAILED)
+    did_harm = any(map(killed_for_memory, standings.at(Standing.FAILED)))
     if len(failed) < wanted.spec.strategy.fallback_after and not did_harm:
         return found
     return {pod.name: found.get(pod.name, counted) for pod, _ in left}  # it would fail there too
@@ -359,7 +328,6 @@ def _of_pod(spec: HotUpgradeSpec, pod: AssessedPod, standing: Standing) -> Obsta
             lasting = cause is Cause.NOT_INJECTED and bool(pod.refused) and not pod.outdated
             room = pod.headroom if cause is Cause.MEMORY_HEADROOM else None
             may_pass = room is not None and room.fits_twice
-            return Obstacle(
-                cause, Finding("", why, id=cause_id), lasting=lasting, may_pass=may_pass
-            )
+            finding = Finding("", why, id=cause_id)
+            return Obstacle(cause, finding, lasting=lasting, may_pass=may_pass)
     return None

@@ -1,7 +1,7 @@
 """Decides what follows if a version fails after the old process has stopped.
 
 That depends on spec.handoff.goBack. Auto goes back unless the previous version could meet migrated
-data, or the template cannot be read (`goes_back` in delivery/checks/stop_checks.py).
+data, or the template cannot be read (`goes_back` in delivery/checks/overlap_checks.py).
 
 If the app goes back, the agent starts the previous version by itself, in a recovery (the agent's
 upgrade/stop_first.py). With Recreate and several pods, the operator takes all back together. The

@@ -181,7 +181,7 @@ def _allows_whole_image(artifact: Artifact | None) -> bool:
 def _of_manifest(spec: HotUpgradeSpec, workload: Workload) -> Delivery:
     """Without the hold, so that a release changes no default."""
     free = changed(workload, hold=FREE)
-    return delivery(Facts.of_manifest(spec, free, can_change_images=True, no_twin=""))
+    return delivery(Facts.of_manifest(spec, free, can_change_images=True))
 
 
 def _is_of_former_release(memory: Memory) -> bool:

@@ -38,7 +38,7 @@ def admitted(pod, change):
 
 def facts(**changes):
     workload = replace(read_spec({"template": sent()}), **changes)
-    return Facts.of_manifest(spec(FOLLOWS), workload, can_change_images=True, no_twin="")
+    return Facts.of_manifest(spec(FOLLOWS), workload, can_change_images=True)
 
 
 def why_not_hot(change):
