@@ -1,6 +1,9 @@
 """The requests and answers of an admission webhook: admission.k8s.io/v1 AdmissionReview."""
 
 import base64
+import logging
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from http import HTTPStatus
 from typing import Annotated
 
@@ -9,8 +12,12 @@ from aiohttp import web
 
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.plain_text import plain
+from hotupgrade_operator.clients.api.call import ApiError, api_call
 from hotupgrade_operator.objects.kube.resource import Object
 
+log = logging.getLogger("hotupgrade.operator")
+
+READ_SECONDS = 2.0  # for all reads of a check; below the webhook's timeout
 MAX_WARNING_CHARACTERS = 600  # the API server cuts them to 256 if all have more than 4,096
 
 Name = Annotated[str, msgspec.Meta(max_length=253)]  # the longest that Kubernetes has
@@ -50,6 +57,18 @@ async def read_request(incoming: web.Request, shape: type) -> Request:
         return Request(sent.uid, sent.namespace, found, *rest)
     except msgspec.DecodeError as error:
         raise web.HTTPBadRequest(text=f"cannot read the AdmissionReview: {error}") from error
+
+
+@asynccontextmanager
+async def optional_check(what: str, request: Request) -> AsyncIterator[None]:
+    """Ends a check that takes too long or cannot read an object, so that it blocks no apply."""
+    try:
+        async with api_call(READ_SECONDS):
+            yield
+    except msgspec.DecodeError:
+        pass  # the API server validates the object later, and says what is wrong
+    except ApiError as error:
+        log.warning("cannot check %s of %s: %s", what, request.namespace, error)
 
 
 def changes(before: Object, after: Object) -> list[Object]:

@@ -3,16 +3,20 @@
 It changes and refuses nothing. The status says the same, but nobody may be reading that.
 """
 
-import logging
-
 import msgspec
 from aiohttp import web
 
 from hotupgrade_api.artifact_host import Host, reached_first
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.spec import HotUpgradeSpec, WrittenSpec
-from hotupgrade_operator.admission.admission_review import Name, Request, allowed, read_request
-from hotupgrade_operator.clients.api.call import ApiError, api_call
+from hotupgrade_operator.admission.admission_review import (
+    Name,
+    Request,
+    allowed,
+    optional_check,
+    read_request,
+)
+from hotupgrade_operator.admission.completed_spec import FactFinder, without_workload
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.features.network_policies.blocked_paths import foreseen_checks
 from hotupgrade_operator.features.network_policies.client import NetworkPolicyClient
@@ -23,16 +27,10 @@ from hotupgrade_operator.objects.kube.resource import Object, ObjectKey, not_wat
 from hotupgrade_operator.objects.kube.workload_kind import is_custom
 from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.release.delivery.checks import prerequisites
-from hotupgrade_operator.release.delivery.checks.facts import Facts
 from hotupgrade_operator.release.delivery.checks.table import delivery
 from hotupgrade_operator.release.model.condition import ConditionType
-from hotupgrade_operator.release.wanted.spec.defaults import with_defaults
 from hotupgrade_operator.release.wanted.validation import spec_problem
 from hotupgrade_operator.runtime.settings import Settings
-
-log = logging.getLogger("hotupgrade.operator")
-
-READ_SECONDS = 2.0  # for all reads; below the webhook's timeout
 
 
 class _Metadata(msgspec.Struct):
@@ -49,32 +47,27 @@ class AdviceWebhook:
     def __init__(self, cluster: Cluster, settings: Settings) -> None:
         self._cluster = cluster
         self._settings = settings
+        self._facts = FactFinder(cluster.claims, settings.whole_images)
         self._network = NetworkObserver(NetworkPolicyClient(cluster.api, not_watching), settings)
 
     async def review(self, incoming: web.Request) -> web.Response:
         request, warnings = await read_request(incoming, _Applied), list[str]()
-        try:
-            async with api_call(READ_SECONDS):
-                await self._add_warnings(request, warnings)
-        except msgspec.DecodeError:
-            pass  # the API server validates the object later, and says what is wrong
-        except ApiError as error:
-            log.warning("cannot check a HotUpgrade of %s: %s", request.namespace, error)
+        async with optional_check("a HotUpgrade", request):
+            await self._add_warnings(request, warnings)
         return allowed(request, [], *warnings)
 
     async def _add_warnings(self, request: Request, warnings: list[str]) -> None:
         """Those that are found before a read fails are kept."""
         namespace, name = key = request.namespace, request.object["metadata"].get("name", "")
-        inspects, whole = self._settings.inspect_images, self._settings.whole_images
+        inspects = self._settings.inspect_images
         written = _stored(request.object, key).read_spec()
-        spec = with_defaults(written, Workload(), whole_images=whole)
+        spec = without_workload(written)
         if not name or spec_problem(spec) or is_custom(spec.workload_ref):
             return
         workload = await self._cluster.workloads.read_uncached(namespace, spec.workload_ref)
-        workload = await self._cluster.claims.added_to(workload, namespace, spec)
-        spec = with_defaults(written, workload, whole_images=whole)
+        facts = await self._facts.find(namespace, written, workload)
+        spec, workload = facts.spec, facts.workload
         warnings += prerequisites.for_launcher(name, spec, workload, inspects_images=inspects)
-        facts = Facts.of_admission(spec, workload, frozenset(), can_change_images=whole)
         warnings += prerequisites.for_overlap(delivery(facts))
         if workload.found and not self._is_known_open(request.old_object, key, spec):
             warnings += await self._blocked_paths(key, spec, workload)

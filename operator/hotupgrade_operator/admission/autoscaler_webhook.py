@@ -4,7 +4,6 @@ A pod with a named version cannot do without its agent, so nothing else could ke
 autoscaler from scaling wrongly. Any client in the cluster can call this webhook, so it only reads.
 """
 
-import logging
 from dataclasses import replace
 
 import msgspec
@@ -18,13 +17,13 @@ from hotupgrade_operator.admission.admission_review import (
     Request,
     allowed,
     denied,
+    optional_check,
     read_request,
 )
-from hotupgrade_operator.admission.advice import READ_SECONDS
+from hotupgrade_operator.admission.completed_spec import without_workload
 from hotupgrade_operator.admission.injection.eligibility import NotInjected
 from hotupgrade_operator.admission.injection.inject import inject, is_injected, without_injection
 from hotupgrade_operator.admission.injection_reader import InjectionReader
-from hotupgrade_operator.clients.api.call import ApiError, api_call
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.features.autoscalers.misreadings import PodSize, misreadings, pod_size
 from hotupgrade_operator.features.autoscalers.resource_autoscaler import KINDS, ResourceAutoscaler
@@ -32,9 +31,6 @@ from hotupgrade_operator.objects.kube.limit_range import with_defaults as with_d
 from hotupgrade_operator.objects.kube.resource import Object, ObjectKey
 from hotupgrade_operator.objects.kube.workload_kind import kind_named
 from hotupgrade_operator.objects.records.injection_record import record_of
-from hotupgrade_operator.release.wanted.spec.defaults import with_defaults
-
-log = logging.getLogger("hotupgrade.operator")
 
 
 class _Applied(msgspec.Struct):
@@ -47,13 +43,8 @@ class AutoscalerWebhook:
 
     async def review(self, incoming: web.Request) -> web.Response:
         request, why = await read_request(incoming, _Applied), ""
-        try:
-            async with api_call(READ_SECONDS):
-                why = await self._refusal(request)
-        except msgspec.DecodeError:
-            pass  # the API server validates the object later, and says what is wrong
-        except ApiError as error:
-            log.warning("cannot check an autoscaler of %s: %s", request.namespace, error)
+        async with optional_check("an autoscaler", request):
+            why = await self._refusal(request)
         return denied(request, why) if why else allowed(request, [])
 
     async def _refusal(self, request: Request) -> str:
@@ -75,7 +66,7 @@ class AutoscalerWebhook:
         )
         if not (resource and pod and is_injected(pod)):
             return ""
-        spec = with_defaults(resource.read_spec(), workload, whole_images=False)
+        spec = without_workload(resource.read_spec())
         found = misreadings([autoscaler], spec, _of_injected(pod))
         return ". ".join(each.refusal for each in found)
 

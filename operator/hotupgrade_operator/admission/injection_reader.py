@@ -14,6 +14,7 @@ from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.handoff import Overlap
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.spec import HotUpgradeSpec, WorkloadRef, WrittenSpec
+from hotupgrade_operator.admission.completed_spec import without_workload
 from hotupgrade_operator.admission.injection import eligibility, twin_container
 from hotupgrade_operator.admission.injection.boot_config import (
     boot_config,
@@ -273,6 +274,6 @@ def spec_for_new_pod(
         return before
     if before is None:
         return written
-    spec = with_defaults(written, Workload(), Memory.of(status), whole_images=False)
+    spec = without_workload(written, Memory.of(status))
     is_invalid = spec_problem(spec) or analysis_problem(spec) or workload_problem(spec, workload)
     return before if is_invalid else written

@@ -10,6 +10,7 @@ from hotupgrade_api import clock
 from hotupgrade_api.resource import LABEL_HELD
 from hotupgrade_operator.admission import admission_review
 from hotupgrade_operator.admission.admission_review import Request
+from hotupgrade_operator.admission.completed_spec import FactFinder
 from hotupgrade_operator.admission.holds import held_controllers
 from hotupgrade_operator.admission.holds.held_controllers import held_status
 from hotupgrade_operator.admission.injection_reader import spec_for_new_pod
@@ -20,12 +21,9 @@ from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.kube.workload_kind import kind_named
 from hotupgrade_operator.objects.records import watched_set
 from hotupgrade_operator.objects.records.hold import hold_record, read_hold
-from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.objects.workload_reader import read_workload
-from hotupgrade_operator.release.delivery.checks.facts import Facts
 from hotupgrade_operator.release.delivery.checks.table import delivery
 from hotupgrade_operator.release.model.memory import Memory
-from hotupgrade_operator.release.wanted.spec.defaults import with_defaults
 
 log = logging.getLogger("hotupgrade.operator")
 
@@ -129,9 +127,8 @@ class ControllerWebhook:
         # In doubt, an app with data gets the template's image, as it would without hotupgrade.
         read = read_workload(msgspec.json.encode(workload), workload["kind"])
         written = spec_for_new_pod(found, status, read)
-        spec = with_defaults(written, Workload(), Memory.of(status), whole_images=False)
-        read = await self._cluster.claims.added_to(read, meta["namespace"], spec)
-        facts = Facts.of_admission(spec, read, frozenset(), can_change_images=True)
+        finder = FactFinder(self._cluster.claims, whole_images=True)
+        facts = await finder.find(meta["namespace"], written, read, Memory.of(status))
         if not delivery(replace(facts, identity_sign=status.identity_sign)).keeps_data:
             return False
         if is_empty:

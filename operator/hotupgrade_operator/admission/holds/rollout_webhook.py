@@ -11,6 +11,7 @@ from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_api.spec import HotUpgradeSpec, WrittenSpec
 from hotupgrade_operator.admission import admission_review
 from hotupgrade_operator.admission.admission_review import Name, Request
+from hotupgrade_operator.admission.completed_spec import FactFinder, without_workload
 from hotupgrade_operator.admission.holds.changed_workload import AlsoHeld, hold, with_prepared_hold
 from hotupgrade_operator.admission.holds.crashed_pods import delete_before_undo
 from hotupgrade_operator.clients.api.call import ApiError
@@ -32,7 +33,6 @@ from hotupgrade_operator.release.model.delivery import Delivery, Way
 from hotupgrade_operator.release.model.image_source import follows_workload
 from hotupgrade_operator.release.model.image_view import ImageView
 from hotupgrade_operator.release.model.memory import Memory
-from hotupgrade_operator.release.wanted.spec.defaults import with_defaults
 
 log = logging.getLogger("hotupgrade.operator")
 
@@ -62,7 +62,7 @@ class RolloutWebhook:
         self, cluster: Cluster, can_change_images: bool, version_labels: Collection[str]
     ) -> None:
         self._cluster = cluster
-        self._can_change_images = can_change_images
+        self._finder = FactFinder(cluster.claims, can_change_images)
         self._version_labels = version_labels
 
     async def review(self, incoming: web.Request) -> web.Response:
@@ -135,14 +135,13 @@ class RolloutWebhook:
         self, request: Request, before: Object, written: WrittenSpec, memory: Memory
     ) -> tuple[HotUpgradeSpec, Facts | None]:
         """There are no facts if the template is unchanged, so that there is no rollout."""
-        after, may = request.object, self._can_change_images
+        after = request.object
         if before["spec"]["template"] == after["spec"]["template"]:
-            return with_defaults(written, Workload(), memory, whole_images=may), None
+            return without_workload(written, memory), None
         workload = read_workload(msgspec.json.encode(after), after["kind"])
-        workload = await self._cluster.claims.added_to(workload, request.namespace, written)
-        spec = with_defaults(written, workload, memory, whole_images=may)
         changed = changed_fields(before, after)
-        return spec, Facts.of_admission(spec, workload, changed, can_change_images=may)
+        facts = await self._finder.find(request.namespace, written, workload, memory, changed)
+        return facts.spec, facts
 
 
 def _rolls(facts: Facts, found: Delivery, resource: HotUpgradeObject) -> bool:
