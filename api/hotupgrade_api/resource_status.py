@@ -300,5 +300,10 @@ class HotUpgradeStatus(RememberedStatus, frozen=True, kw_only=True):
     """Notifications and traces that are not delivered yet; at most 50."""
     conditions: list[Condition] = []
 
+    def condition(self, kind: str) -> Condition:
+        """One that is missing is Unknown, without a reason."""
+        found = next((each for each in self.conditions if each.type == kind), None)
+        return found or Condition(type=kind, status="Unknown", reason="")
+
     def is_true(self, condition: str) -> bool:
-        return any(each.type == condition and each.status == "True" for each in self.conditions)
+        return self.condition(condition).status == "True"

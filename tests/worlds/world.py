@@ -55,7 +55,7 @@ class World(SimulatedAgents, SimulatedWorkload):
         wanted = self.planned = self.wanted
         made = make_plan(wanted, self.now, self.views)
         made = with_held_autoscalers(wanted, self.views.autoscalers, made)
-        self.write(describe(settle(wanted, made, self.now), self.now))
+        self.write(describe(settle(wanted, made, self.now)))
         return made
 
     def reconcile(self) -> plan.Plan:

@@ -92,7 +92,7 @@ class IdleTracker:
         wanted = find_wanted(observed, now)
         plan = replace(make_plan(wanted, now, idle.views), network=idle.network)
         plan = with_held_autoscalers(wanted, idle.views.autoscalers, plan)
-        return nothing_to_do(wanted, plan, describe(settle(wanted, plan, now), now), now)
+        return nothing_to_do(wanted, plan, describe(settle(wanted, plan, now)), now)
 
 
 def _is_idle(pod: PodObservation) -> bool:

@@ -32,8 +32,8 @@ from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.outcome.settle import settle
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.status.describe import describe, is_second, second_status
-from hotupgrade_operator.release.status.shares import wait_left
 from hotupgrade_operator.release.status.stall import pods_of_new_stall
+from hotupgrade_operator.release.status.waits import wait_left
 from hotupgrade_operator.release.wanted.find import find_wanted
 from hotupgrade_operator.release.wanted.injection import next_check_seconds
 from hotupgrade_operator.release.wanted.inspections import command_is_due
@@ -132,7 +132,7 @@ class Reconciler:
         outcome = settle(wanted, plan, now)
         wanted = outcome.wanted
         # 3. Describe.
-        status = self._reporter.amend(wanted, plan, describe(outcome, now), now)
+        status = self._reporter.amend(wanted, plan, describe(outcome), now)
         # A stall fails the pipeline, and a late watch may show a pod that has been replaced.
         watched = pods_of_new_stall(wanted, plan)
         if watched and watched - await self._cluster.list_remaining_pods(resource.key):

@@ -8,7 +8,7 @@ from hotupgrade_operator.release.model.condition import ConditionType, Preflight
 from hotupgrade_operator.release.model.delivery import Cause
 from hotupgrade_operator.release.pods.standing import Standing
 from hotupgrade_operator.release.status.events import EventReason
-from hotupgrade_operator.release.status.pod_problems import PROBLEMS
+from hotupgrade_operator.release.status.pod_reports import PROBLEMS
 
 
 def lines() -> Iterator[str]:

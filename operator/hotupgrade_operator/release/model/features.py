@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 
 from hotupgrade_api.analysis import Analysis
-from hotupgrade_operator.release.model.condition import Reason
+from hotupgrade_operator.release.model.condition import ConditionContent
 
 UNBOUND = ""  # the revision of a track that selects pods of every revision
 STABLE, CANARY = "stable", "canary"  # the tracks
@@ -53,12 +53,9 @@ class DesiredTraffic:
 
 
 @dataclass(frozen=True)
-class NetworkCondition:
+class NetworkCondition(ConditionContent):
     """If it is `blocking`, pods wait for the network before their upgrade starts."""
 
-    status: str
-    reason: Reason
-    message: str = ""
     blocking: bool = False
 
 

@@ -1,11 +1,13 @@
 """Words all conditions of a HotUpgrade, its phase and status.delivery."""
 
-from dataclasses import replace
 from datetime import datetime
+
+from msgspec.structs import replace
 
 from hotupgrade_api.analysis_status import MetricPhase
 from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_api.resource_status import (
+    Condition,
     DeliveryStatus,
     DeliveryWay,
     HistoryEntry,
@@ -14,7 +16,7 @@ from hotupgrade_api.resource_status import (
     PreflightLevel,
 )
 from hotupgrade_api.upgrade_record import Method
-from hotupgrade_operator.objects.kube.timestamps import seconds_since
+from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
 from hotupgrade_operator.release.delivery.replace.rolling import STUCK
 from hotupgrade_operator.release.model import metric_results
 from hotupgrade_operator.release.model.causes import CauseId
@@ -29,6 +31,8 @@ from hotupgrade_operator.release.model.condition import (
     true,
     unknown,
 )
+from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.model.resolution import BadSource, CheckingSource
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.pods.sources import UNVERIFIED
 from hotupgrade_operator.release.pods.standing import (
@@ -41,18 +45,11 @@ from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, MOVES_
 from hotupgrade_operator.release.rollout.outcome import completion, rolling_update
 from hotupgrade_operator.release.rollout.outcome.settle import Outcome
 from hotupgrade_operator.release.rollout.plan import Plan
-from hotupgrade_operator.release.status import source_conditions, stall
+from hotupgrade_operator.release.status import pod_reports
 from hotupgrade_operator.release.status.failure import outage
-from hotupgrade_operator.release.status.plain_messages import plain
-from hotupgrade_operator.release.status.pod_problems import (
-    first_of,
-    other_image,
-    problem_of,
-    reason_of,
-    with_standing,
-)
-from hotupgrade_operator.release.status.preflight import most_serious
+from hotupgrade_operator.release.status.preflight import summary
 from hotupgrade_operator.release.status.ready import progress_text, ready_condition, rejected_entry
+from hotupgrade_operator.release.status.stall import stall
 from hotupgrade_operator.release.status.upgrade_records import open_record
 
 MOMENT_SECONDS = 2  # less than an idle HotUpgrade waits for its second reconcile
@@ -64,120 +61,130 @@ BLOCKING_CHECKS: dict[str, CauseId] = {  # those of running pods; the table name
 }
 
 
-def conditions(outcome: Outcome, after: HotUpgradeStatus) -> dict[str, ConditionContent]:
-    """Returns them by type. Tools that wait by kstatus (helm, Flux, Argo CD) read Reconciling
-    before Stalled. During a rollback both are True, so these tools wait for its end. Then they
-    report a failure with the message of Stalled."""
+def with_conditions(outcome: Outcome, after: HotUpgradeStatus) -> HotUpgradeStatus:
+    """The phase and status.delivery sum the conditions up."""
+    wanted = outcome.wanted
+    after = replace(after, conditions=stored(wanted.seen, _contents(outcome, after), wanted.now))
+    delivery = _delivery(wanted, after, outcome.plan)
+    return replace(after, phase=_phase(outcome, after).value, delivery=delivery)
+
+
+def stored(
+    seen: Observation, contents: dict[ConditionType, ConditionContent], now: datetime
+) -> list[Condition]:
+    """Keeps each transition time while the status stays."""
+    since = {(each.type, each.status): each.last_transition_time for each in seen.status.conditions}
+    return [
+        Condition(
+            type=kind,
+            status=content.status,
+            reason=content.reason,
+            message=content.message,
+            observed_generation=seen.generation,
+            last_transition_time=since.get((kind, content.status)) or format_time(now),
+        )
+        for kind, content in contents.items()
+    ]
+
+
+def _contents(outcome: Outcome, after: HotUpgradeStatus) -> dict[ConditionType, ConditionContent]:
+    """Tools that wait by kstatus (helm, Flux, Argo CD) read Reconciling before Stalled. During a
+    rollback both are True, so these tools wait for its end. Then they report a failure with the
+    message of Stalled."""
     wanted, plan, complete = outcome.wanted, outcome.plan, outcome.is_complete
     rejected, ready = rejected_entry(wanted, after), ready_condition(outcome, after)
-    stuck = stall.stall(wanted, plan) is not None or (plan.overdue and not complete)
+    stuck = stall(wanted, plan) is not None or (plan.overdue and not complete)
     refused = not (wanted.is_accepted or wanted.is_pulling)
-    stalled = refused or rejected is not None or stuck
-    available = _available(wanted, after)
+    stalled, is_halted = refused or rejected is not None or stuck, plan.goal is Goal.HALT
+    available, reason, message = _available(wanted, after), ready.reason, ready.message
     if stalled and available.reason != Reason.OTHER_PODS_READY:
-        down = outage(wanted.seen.name, after, plan.goal is Goal.HALT)
-        ready = replace(ready, message=down + ready.message)
+        message = outage(wanted.seen.name, after, is_halted) + message
+    has_ended = ready.status == "True" or (stalled and not _gets_a_moment(wanted, plan, reason))
     changes_pods = plan.goal in MOVES_PODS and not (complete or stuck)
     gets_no_pod = completion.is_scaled_to_zero(wanted) or completion.lacks_label(wanted)
     moving = (wanted.is_pulling or changes_pods) and not gets_no_pod
-    ends_rollout = complete and (after.awaits_last_pod or ready.reason == Reason.UPGRADING)
+    ends_rollout = complete and (after.awaits_last_pod or reason == Reason.UPGRADING)
     moving = moving or ((after.inspecting or ends_rollout) and not stalled)
-    progress, other = progress_text(wanted, after, plan), other_image(plan)
+    progress = progress_text(wanted, after, plan)
+    reconciling = true(reason, progress) if moving else false(Reason.SETTLED, progress)
+    other = pod_reports.other_image(plan)
+    superseded = true(Reason.OTHER_IMAGE, other) if other else false(Reason.BASE_MATCHES)
     return {
-        ConditionType.READY: ready,
-        ConditionType.RECONCILING: true(ready.reason, progress)
-        if moving
-        else false(Reason.SETTLED, progress),
-        ConditionType.STALLED: true(ready.reason, ready.message)
-        if stalled
-        else false(Reason.NOT_STALLED),
-        ConditionType.HALTED: true(ready.reason, ready.message)
-        if plan.goal is Goal.HALT
-        else false(Reason.NOT_HALTED),
-        ConditionType.PROGRESSING: true(ready.reason) if moving else false(ready.reason),
+        ConditionType.READY: ConditionContent(ready.status, reason, message),
+        ConditionType.RECONCILING: reconciling,
+        ConditionType.STALLED: true(reason, message) if stalled else false(Reason.NOT_STALLED),
+        ConditionType.HALTED: true(reason, message) if is_halted else false(Reason.NOT_HALTED),
+        ConditionType.PROGRESSING: true(reason) if moving else false(reason),
         ConditionType.PAUSED: _paused(wanted, after, complete),
         ConditionType.AVAILABLE: available,
-        ConditionType.VERIFIED: source_conditions.verified(wanted) or _verified(plan, rejected),
+        ConditionType.VERIFIED: _verified(wanted, plan, rejected),
         ConditionType.HOT_CAPABLE: _hot_capable(plan),
         ConditionType.FALLBACK: _fallback(plan),
-        ConditionType.SUPERSEDED: true(Reason.OTHER_IMAGE, other)
-        if other
-        else false(Reason.BASE_MATCHES),
+        ConditionType.SUPERSEDED: superseded,
         ConditionType.DEGRADED: _degraded(wanted, plan),
-        ConditionType.NETWORK_READY: _network_ready(plan),
+        ConditionType.NETWORK_READY: plan.network or unknown(Reason.NOT_LOOKED),
         ConditionType.PREFLIGHT: _preflight(plan, after),
+        # `kubectl wait` waits for one condition, so this one has either outcome.
+        ConditionType.FINISHED: true(reason) if has_ended else false(reason),
     }
 
 
-def finished(
-    wanted: Wanted, plan: Plan, found: dict[str, ConditionContent], now: datetime
-) -> ConditionContent:
-    """`kubectl wait` waits for one condition, so this one has either outcome. Some failures get a
-    moment: a missing object or label may come with the next file of the same `kubectl apply`, and
-    a pipeline prints the message only once, so that should have the cause from the log."""
-    ready = found[ConditionType.READY]
-    has_ended = found[ConditionType.STALLED].status == "True"
-    if has_ended and (ready.reason in (*MISSING, Reason.NO_PODS) or _awaits_log(wanted, plan)):
-        before = (each for each in wanted.seen.status.conditions if each.reason == ready.reason)
-        times = (each.last_transition_time for each in before if each.type == ConditionType.STALLED)
-        has_ended = any(seconds_since(time, now) >= MOMENT_SECONDS for time in times)
-    return true(ready.reason) if has_ended or ready.status == "True" else false(ready.reason)
-
-
-def _awaits_log(wanted: Wanted, plan: Plan) -> bool:
-    """The log is read in the background, once the status has the rejection."""
-    log = wanted.seen.status.failure_log
+def _gets_a_moment(wanted: Wanted, plan: Plan, reason: str) -> bool:
+    """Returns whether a stall is too new to be final. A missing object or label may come with the
+    next file of the same `kubectl apply`. And a pipeline prints the message only once, so that
+    should have the cause from the log, which is read once the status has the rejection."""
+    log, last = wanted.seen.status.failure_log, wanted.seen.status.condition(ConditionType.STALLED)
     is_unread = plan.rejection is not None or bool(log.pod and not log.note)
-    return is_unread and wanted.spec.failure_log_lines > 0
+    awaits_log = is_unread and wanted.spec.failure_log_lines > 0
+    lasted = seconds_since(last.last_transition_time, wanted.now) if last.reason == reason else 0
+    return (awaits_log or reason in (*MISSING, Reason.NO_PODS)) and lasted < MOMENT_SECONDS
 
 
-def phase(wanted: Wanted, plan: Plan, found: dict[str, ConditionContent], complete: bool) -> Phase:
+def _phase(outcome: Outcome, after: HotUpgradeStatus) -> Phase:
+    wanted, plan, complete = outcome.wanted, outcome.plan, outcome.is_complete
     # While a fix or an undo is checked, the goal is still that of the failed release.
     is_back = plan.goal is Goal.ROLL_BACK and complete and wanted.is_pulling
-    is_fix = (is_back or plan.goal is Goal.HALT) and found[ConditionType.STALLED].status != "True"
+    is_fix = (is_back or plan.goal is Goal.HALT) and not after.is_true(ConditionType.STALLED)
     if plan.goal is Goal.KEEP or is_fix:
         return Phase.PENDING if wanted.is_pulling else Phase.INVALID
     if plan.goal in AFTER_REJECTION:
         return Phase.ABORTED if complete or plan.goal is Goal.HALT else Phase.ROLLING_BACK
     if complete:
         return Phase.STABLE
-    if found[ConditionType.PAUSED].status == "True":
+    if after.is_true(ConditionType.PAUSED):
         return Phase.PAUSED
     return Phase.UPGRADING if plan.standings else Phase.PENDING
 
 
-def delivery_status(
-    wanted: Wanted, after: HotUpgradeStatus, plan: Plan, found: dict[str, ConditionContent]
-) -> DeliveryStatus:
-    fallback, expected = plan.fallback, wanted.forecast
-    capable, checked = found[ConditionType.HOT_CAPABLE], found[ConditionType.PREFLIGHT]
+def _delivery(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> DeliveryStatus:
+    fallback, expected, last = plan.fallback, wanted.forecast, open_record(after.upgrades)
+    capable = after.condition(ConditionType.HOT_CAPABLE)
+    checked = after.condition(ConditionType.PREFLIGHT)
     unable = DeliveryWay.ROLLING if wanted.spec.strategy.may_roll else DeliveryWay.BLOCKED
-    last, cause = open_record(after.upgrades), fallback.cause_id if fallback else ""
+    has_rolled = after.image.refused and not wanted.is_under_way  # that obstacle is in the past
     if fallback and fallback.state in STUCK:
-        way, why = DeliveryWay.BLOCKED, fallback.why_stuck
+        way, why, cause = DeliveryWay.BLOCKED, fallback.why_stuck, fallback.cause_id
     elif last and last.method == Method.ROLLED:
         way, why, cause = DeliveryWay.ROLLING, last.message, last.cause
-    elif fallback or (
-        completion.replaces_pods(wanted) and not rolling_update.awaits_controller(wanted)
-    ):
-        way, why = DeliveryWay.ROLLING, (fallback or found[ConditionType.READY]).message
-    elif expected.obstacles and (
-        expected.obstacles[0].check or wanted.is_under_way or not after.image.refused
-    ):
+    elif fallback:
+        way, why, cause = DeliveryWay.ROLLING, fallback.message, fallback.cause_id
+    elif completion.replaces_pods(wanted) and not rolling_update.awaits_controller(wanted):
+        way, why, cause = DeliveryWay.ROLLING, after.condition(ConditionType.READY).message, ""
+    elif expected.obstacles and (expected.obstacles[0].check or not has_rolled):
         way, why, cause = unable, expected.why_not_hot, expected.first_cause.id
     elif checked.status == "False":
         way, why = DeliveryWay.BLOCKED if checked.reason in WAITED_FOR else unable, checked.message
         cause = _of_blocking_check(wanted, after)
-    elif capable.status != "True":
-        way, why = unable if capable.status == "False" else DeliveryWay.UNKNOWN, capable.message
-        # A pod that is not capable at all blocks the preflight check.
-        cause = CauseId.HAND_OVER_FAILED if capable.status == "False" else ""
+    elif capable.status == "False":  # a pod that is not capable at all blocks the preflight check
+        way, why, cause = unable, capable.message, CauseId.HAND_OVER_FAILED
+    elif capable.status == "Unknown":
+        way, why, cause = DeliveryWay.UNKNOWN, "", ""
     elif expected.reasons:
         first = expected.reasons[0].finding
         way, why, cause = DeliveryWay.STOP_FIRST, first.fact, first.id
     else:
-        way, why = DeliveryWay.SIDE_BY_SIDE, ""
-    return DeliveryStatus(way=way.value, message=plain(why), cause=str(cause))
+        way, why, cause = DeliveryWay.SIDE_BY_SIDE, "", ""
+    return DeliveryStatus(way=way.value, message=why, cause=str(cause))
 
 
 def _of_blocking_check(wanted: Wanted, after: HotUpgradeStatus) -> str:
@@ -197,51 +204,52 @@ def _paused(wanted: Wanted, after: HotUpgradeStatus, complete: bool) -> Conditio
     if wanted.spec.paused:
         return true(Reason.PAUSED_BY_SPEC, "spec.paused is true")
     if after.paused:
-        return true(
-            Reason.PAUSED_BY_REQUEST, "somebody requested a pause; `resume` continues the upgrade"
-        )
+        text = "somebody requested a pause; `resume` continues the upgrade"
+        return true(Reason.PAUSED_BY_REQUEST, text)
     analysis = metric_results.result(after.analysis)
     if after.stable_revision != after.update_revision and analysis.phase in metric_results.PAUSING:
         failed = analysis.phase is MetricPhase.ERROR
+        reason = Reason.ANALYSIS_ERROR if failed else Reason.ANALYSIS_INCONCLUSIVE
         text = "`resume` measures again, `promote` continues without the metric, `abort` rolls back"
-        return true(
-            Reason.ANALYSIS_ERROR if failed else Reason.ANALYSIS_INCONCLUSIVE,
-            f"{analysis.message}; {text}",
-        )
+        return true(reason, f"{analysis.message}; {text}")
     if not complete and wanted.awaits_promotion:
         return true(Reason.PAUSE_STEP, "the current step waits for `promote`")
     return false(Reason.NOT_PAUSED)
 
 
-def _verified(plan: Plan, rejected: HistoryEntry | None) -> ConditionContent:
+def _verified(wanted: Wanted, plan: Plan, rejected: HistoryEntry | None) -> ConditionContent:
     """Returns whether an agent found that the artifact has the digest in the spec."""
+    found = wanted.resolution
+    if isinstance(found, BadSource) and found.reason in UNVERIFIED:
+        return false(found.reason, found.message)
+    for source in pod_reports.failed_sources(wanted):
+        if source.reason in UNVERIFIED:
+            return false(source.reason, source.message)
+    if isinstance(found, CheckingSource | BadSource):
+        return unknown(Reason.NOT_FETCHED)
     if rejected is not None and rejected.reason in UNVERIFIED:
         return false(rejected.reason, rejected.message)
     if plan.target.artifact is None:
         return unknown(Reason.NO_ARTIFACT)
-    for pod, where in plan.standings:
-        progress = pod.progress
-        if where is Standing.DONE:
-            return true(Reason.DIGEST_MATCHES)
-        started = where in (Standing.RUNNING, Standing.PROCESS_HELD)
-        if started and progress and not (progress.state in UNFETCHED or progress.reason):
-            return true(Reason.DIGEST_MATCHES)
-    return unknown(Reason.NOT_FETCHED)
+    begun = (pod.progress for pod in plan.standings.at(Standing.RUNNING, Standing.PROCESS_HELD))
+    is_fetched = any(each and not (each.state in UNFETCHED or each.reason) for each in begun)
+    is_verified = is_fetched or plan.standings.has(Standing.DONE)
+    return true(Reason.DIGEST_MATCHES) if is_verified else unknown(Reason.NOT_FETCHED)
 
 
 def _hot_capable(plan: Plan) -> ConditionContent:
-    responding = [pod for pod, _ in plan.standings if pod.responds]
+    responding = [pod for pod in plan.standings.pods if pod.responds]
     incapable = [(pod, why) for pod in responding if (why := _incapable(pod)) is not None]
     if not responding:
         return unknown(Reason.NO_AGENT_ANSWERED)
     if not incapable:
         return true(Reason.HOT_CAPABLE)
-    return false(Reason.NOT_HOT_CAPABLE, first_of(len(incapable), *incapable[0]))
+    return false(Reason.NOT_HOT_CAPABLE, pod_reports.first_of(len(incapable), *incapable[0]))
 
 
 def _incapable(pod: AssessedPod) -> str | None:
-    """Returns why the pod cannot be upgraded hot; None if it can, as far as known."""
-    if pod.agent is not None and not pod.hot_capable:
+    """Returns why a pod that responds cannot be upgraded hot; None if it can, as far as known."""
+    if not pod.hot_capable:
         return pod.reason
     failed = None if must_stop_first(pod) else failed_hand_over(pod)
     return failed.message if failed else None
@@ -270,30 +278,25 @@ def _available(wanted: Wanted, after: HotUpgradeStatus) -> ConditionContent:
 def _degraded(wanted: Wanted, plan: Plan) -> ConditionContent:
     if why := wanted.memory.injection.problem:
         return true(Reason.INJECTION_SUSPENDED, f"new pods get no launcher, because {why}")
-    if unavailable := source_conditions.degraded(wanted):
-        return unavailable
-    found = with_standing(plan, Standing.NOT_INJECTED, Standing.UNREACHABLE, Standing.FAILED)
-    degraded = [e for e in found if not (e[1] is Standing.UNREACHABLE and e[0].agent_starts)]
+    for source in pod_reports.failed_sources(wanted):
+        if source.reason not in UNVERIFIED:
+            return true(Reason.SOURCE_UNAVAILABLE, source.message)
+    found = pod_reports.with_standing(plan, *pod_reports.DEGRADED)
+    degraded = [(p, at) for p, at in found if not (at is Standing.UNREACHABLE and p.agent_starts)]
     if not degraded:
         return false(Reason.AS_EXPECTED)
     pod, where = degraded[0]
-    return true(reason_of(pod, where), first_of(len(degraded), pod, problem_of(pod, where)))
-
-
-def _network_ready(plan: Plan) -> ConditionContent:
-    network = plan.network
-    if network is None:
-        return unknown(Reason.NOT_LOOKED)
-    return ConditionContent(network.status, network.reason, network.message)
+    text = pod_reports.first_of(len(degraded), pod, pod_reports.problem_of(pod, where))
+    return true(pod_reports.reason_of(pod, where), text)
 
 
 def _preflight(plan: Plan, after: HotUpgradeStatus) -> ConditionContent:
     """Reports whether a hot upgrade is possible, also while none is under way."""
-    level, check, text = most_serious(after.preflight)
-    if level is PreflightLevel.BLOCK:
-        return false(check, text)
-    if plan.goal is Goal.KEEP or not plan.present:
+    levels = {finding.level for finding in after.preflight}
+    if PreflightLevel.BLOCK in levels:
+        return false(after.preflight[0].check, summary(after.preflight))
+    if plan.goal is Goal.KEEP or not plan.standings.present:
         return unknown(Reason.NOT_LOOKED)
-    if level is PreflightLevel.WARN:
-        return true(Reason.WARNINGS, text)
+    if PreflightLevel.WARN in levels:
+        return true(Reason.WARNINGS, summary(after.preflight))
     return true(Reason.PASSED)

@@ -1,15 +1,17 @@
 """Decides the Events for a change of the status. What has not changed gets none."""
 
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from enum import StrEnum
 
+from hotupgrade_api.handoff import KeptConnections
+from hotupgrade_api.launcher_status import ProcessState
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import HotUpgradeStatus, Phase
 from hotupgrade_operator.objects.hot_upgrade import Event
 from hotupgrade_operator.release.model.condition import MISSING, ConditionType, Reason
-from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.model.observation import Observation, PodObservation
 from hotupgrade_operator.release.rollout.plan import Plan
-from hotupgrade_operator.release.status.app_counters import jump_message, mix_message
-from hotupgrade_operator.release.status.connections import cut_message
 
 REPORTED_IF_TRUE = (ConditionType.SUPERSEDED, ConditionType.DEGRADED, ConditionType.FALLBACK)
 
@@ -35,15 +37,13 @@ def events(seen: Observation, after: HotUpgradeStatus, plan: Plan) -> list[Event
         found.append(Event(EventReason.REQUEST_CARRIED_OUT, plan.request.done))
     if after.current_step_index > before.current_step_index and not after.going_back:
         found.append(Event(EventReason.STEP_DONE, f"step {after.current_step_index} is done"))
-        if mix := mix_message(seen):
-            found.append(Event(EventReason.COUNTERS_JUMP, mix, warning=True))
+        found += _counters_jump(seen, _is_split, "reach both processes at this weight")
     if cut := cut_message(before, after, seen.spec.handoff.kept_connections):
         found.append(Event(EventReason.CONNECTIONS_CUT, cut, warning=True))
+    if after.phase == Phase.ABORTED != before.phase:
+        found += _counters_jump(seen, _has_returned, "have returned to the old process")
     old = {c.type: (c.status, c.reason) for c in before.conditions}
     finished = ConditionType.FINISHED
-    has_ended = after.phase == Phase.ABORTED != before.phase
-    if has_ended and (jump := jump_message(seen)):
-        found.append(Event(EventReason.COUNTERS_JUMP, jump, warning=True))
     for condition in after.conditions:
         is_new = old.get(condition.type) != (condition.status, condition.reason)
         if condition.reason in MISSING:  # not for an object that the same apply brings next
@@ -58,3 +58,42 @@ def events(seen: Observation, after: HotUpgradeStatus, plan: Plan) -> list[Event
         elif condition.type in REPORTED_IF_TRUE and condition.status == "True":
             found.append(Event(condition.reason, condition.message, warning=True))
     return [replace(event, key=f"{seen.generation}.{after.attempt}") for event in found]
+
+
+def cut_message(before: HotUpgradeStatus, after: HotUpgradeStatus, kept: KeptConnections) -> str:
+    """Returns a warning for the first drain of an upgrade that cut connections."""
+    first = next((entry for entry in after.connections if entry.cut), None)
+    if first is None or any(entry.cut for entry in before.connections):
+        return ""
+    move = ", or set spec.handoff.keptConnections to Move" if kept is KeptConnections.LEAVE else ""
+    return (
+        f"{first.pod}: the old process got its stop signal with open connections ({first.cut})."
+        f" Raise spec.handoff.lameDuckSeconds to give them time to end{move}."
+        " status.connections lists the pods"
+    )
+
+
+def _counters_jump(
+    seen: Observation, applies: Callable[[PodObservation], bool], what: str
+) -> Iterator[Event]:
+    """Warns of the pods whose scrapes return to a process that they have left."""
+    shared = (pod for pod in seen.pods if pod.agent and pod.agent.metrics_ports.shared)
+    if pods := sorted(pod.name for pod in shared if applies(pod)):
+        others = f" and {len(pods) - 1} more" if pods[1:] else ""
+        text = (
+            f"{pods[0]}{others}: scrapes {what}, so rate() and increase() may count earlier"
+            " requests again. Serve the metrics on a port of their own, named metrics"
+        )
+        yield Event(EventReason.COUNTERS_JUMP, text, warning=True)
+
+
+def _is_split(pod: PodObservation) -> bool:
+    return pod.state is PodState.HOLDING and 0 < pod.weight < 100
+
+
+def _has_returned(pod: PodObservation) -> bool:
+    last, launcher = pod.progress, pod.launcher
+    if not (last and launcher and last.reason and (last.weighted_at or last.flipped_at)):
+        return False
+    serving = (each for each in launcher.generations if each.state is ProcessState.SERVING)
+    return any(each.started_at < last.started_at and not each.barred for each in serving)

@@ -7,13 +7,13 @@ follows from the status alone.
 from dataclasses import dataclass
 
 from hotupgrade_api.agent_messages import FailureReason
-from hotupgrade_api.resource_status import Condition, HistoryEntry, HotUpgradeStatus, Phase
+from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus, Phase
 from hotupgrade_api.revision import restart_of
 from hotupgrade_operator.objects.crash_line import crash_line
 from hotupgrade_operator.objects.kube.resource import ObjectKey
 from hotupgrade_operator.release.model.condition import ConditionType, Reason
 from hotupgrade_operator.release.model.metric_results import is_rejected_for_errors
-from hotupgrade_operator.release.model.revisions import entry, version_name
+from hotupgrade_operator.release.model.revisions import last_rejected, version_name
 
 # With these reasons, the old process may have been the cause.
 NOT_STARTED = (FailureReason.PROCESS_EXITED, FailureReason.NOT_READY, FailureReason.OUT_OF_MEMORY)
@@ -24,6 +24,10 @@ class Failure:
     happened: str
     serving: str
     next_step: str  # ends with a command
+
+
+def ready_reason(status: HotUpgradeStatus) -> str:
+    return status.condition(ConditionType.READY).reason
 
 
 def outage(name: str, status: HotUpgradeStatus, is_halted: bool) -> str:
@@ -70,10 +74,12 @@ def describe(
     key: ObjectKey, status: HotUpgradeStatus, stable: str, *, follows: bool, is_halted: bool
 ) -> Failure:
     """`stable` names the stable version. `follows` means that the workload's image is followed."""
-    none = Condition(type=ConditionType.READY, status="Unknown", reason="")
-    ready = next((each for each in status.conditions if each.type == none.type), none)
-    rejected, down = _rejection(status, ready), outage(key[1], status, is_halted)
-    if rejected is None:
+    ready, down = status.condition(ConditionType.READY), outage(key[1], status, is_halted)
+    rejected = last_rejected(status)
+    # If the spec was refused after the rejection, only Ready's message has both facts.
+    is_accepted = status.accepted_generation == status.observed_generation
+    is_last = is_accepted and status.phase in (Phase.ABORTED, Phase.ROLLING_BACK)
+    if not (rejected and is_last and rejected.reason == ready.reason):
         happened = ready.message.removeprefix(down) or status.phase
         happened += f" ({ready.reason})" if ready.reason else ""
         serving = f"{status.ready_pods} of {status.pods} pods are ready; stable is {stable}"
@@ -82,41 +88,30 @@ def describe(
     happened = f"{down}{result} ({rejected.reason}): {cause(rejected, status)}"
     count = min(status.updated_pods, status.ready_pods)
     serving = f"{stable} in {count} of {status.pods} pods"
-    if is_halted:
-        name = version_name(rejected.revision, rejected.version, status)
-        if status.lacks_failed_pod:
-            retry = f"deploy a fix, or to try {name} again, run: {command('retry', key)}"
-            return Failure(happened, f"{serving}; no pod that started {name} is left", retry)
-        if _is_down(status, is_halted):
-            serving = f"nothing; {stable} is not started again"
-        else:
-            serving += f"; pods that started {name} keep it"
-        return Failure(
-            happened,
-            f"{serving}, because {name} may have migrated the data",
-            f"{despite_errors(key, status)}deploy a fix, or if {stable} can read the data, run: "
-            + command("undo", key),
-        )
-    serving += "; the rollback is under way" if status.phase == Phase.ROLLING_BACK else ""
-    return Failure(happened, serving, _after_rollback(key, rejected, follows))
+    if not is_halted:
+        serving += "; the rollback is under way" if status.phase == Phase.ROLLING_BACK else ""
+        return Failure(happened, serving, _after_rollback(key, rejected, follows))
+    name = version_name(rejected.revision, rejected.version, status)
+    if status.lacks_failed_pod:
+        retry = f"deploy a fix, or to try {name} again, run: {command('retry', key)}"
+        return Failure(happened, f"{serving}; no pod that started {name} is left", retry)
+    if _is_down(status, is_halted):
+        serving = f"nothing; {stable} is not started again"
+    else:
+        serving += f"; pods that started {name} keep it"
+    serving += f", because {name} may have migrated the data"
+    undo = f"deploy a fix, or if {stable} can read the data, run: {command('undo', key)}"
+    return Failure(happened, serving, despite_errors(key, status) + undo)
 
 
 def _is_down(status: HotUpgradeStatus, is_halted: bool) -> bool:
     if not status.ready_pods:
-        others_serve = any(each.reason == Reason.OTHER_PODS_READY for each in status.conditions)
+        others_serve = status.condition(ConditionType.AVAILABLE).reason == Reason.OTHER_PODS_READY
         return (is_halted or status.pods > 0) and not others_serve
     # A pod whose process does not start stays ready for as long as its clients wait.
-    rejected = entry(status, status.rejected_revision)
+    rejected = last_rejected(status)
     has_no_process = is_halted and rejected is not None and rejected.reason in NOT_STARTED
     return has_no_process and (status.pods, status.updated_pods) == (1, 0)
-
-
-def _rejection(status: HotUpgradeStatus, ready: Condition) -> HistoryEntry | None:
-    """Returns None also if the spec was refused since: only Ready's message has both facts."""
-    known = entry(status, status.rejected_revision)
-    is_accepted = status.accepted_generation == status.observed_generation
-    is_last = is_accepted and status.phase in (Phase.ABORTED, Phase.ROLLING_BACK)
-    return known if known and is_last and known.reason == ready.reason else None
 
 
 def _after_rollback(key: ObjectKey, rejected: HistoryEntry, follows: bool) -> str:
@@ -130,9 +125,8 @@ def _after_rollback(key: ObjectKey, rejected: HistoryEntry, follows: bool) -> st
 
 def _after_stall(key: ObjectKey, reason: str, follows: bool) -> str:
     if reason == Reason.INVALID_SPEC:
-        return (
-            f"correct the manifest, or run: kubectl edit hotupgrade {key[1]} --namespace {key[0]}"
-        )
+        edit = f"kubectl edit hotupgrade {key[1]} --namespace {key[0]}"
+        return f"correct the manifest, or run: {edit}"
     if reason == Reason.IMAGE_UNAVAILABLE and follows:
         return f"set an image that can be pulled, or run: {command('undo', key)}"
     return f"for the pods and Events, run: {command('status', key)}"

@@ -19,9 +19,8 @@ from hotupgrade_operator.release.model.condition import (
     false,
     true,
 )
-from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.resolution import Resolved
-from hotupgrade_operator.release.model.revisions import entry, is_rejected, version_name
+from hotupgrade_operator.release.model.revisions import is_rejected, last_rejected, version_name
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.pods import second_process
 from hotupgrade_operator.release.pods.standing import Standing
@@ -32,12 +31,13 @@ from hotupgrade_operator.release.rollout.pace import users
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.rollout.rejection import crash_of
 from hotupgrade_operator.release.status import failure, stall
-from hotupgrade_operator.release.status.pod_problems import first_of
-from hotupgrade_operator.release.status.preflight import most_serious
+from hotupgrade_operator.release.status.pod_reports import first_of
+from hotupgrade_operator.release.status.preflight import summary
 from hotupgrade_operator.release.status.upgrade_facts import recorded_edit, with_edit
 from hotupgrade_operator.release.status.waits import with_cause
 
 WITHOUT_LAUNCHER = (Reason.NO_PODS, Standing.NOT_INJECTED.value)
+ROLLOUT_GOES_ON = "the workload's rollout has not ended yet"
 
 
 def ready_condition(outcome: Outcome, after: HotUpgradeStatus) -> ConditionContent:
@@ -55,24 +55,21 @@ def _main_fact(outcome: Outcome, after: HotUpgradeStatus) -> ConditionContent:
     wanted, plan, complete = outcome.wanted, outcome.plan, outcome.is_complete
     progress = progress_text(wanted, after, plan)
     if (rejected := rejected_entry(wanted, after)) is not None:
-        return false(rejected.reason, _rolled_back(wanted, rejected, after, plan, progress))
+        return false(rejected.reason, _rolled_back(outcome, rejected, after))
     found = wanted.resolution
     if not isinstance(found, Resolved):
         if not _waits_for_first_pod(wanted):
             text = with_cause(wanted, found.message) if wanted.is_pulling else found.message
             return false(found.reason, text)
-        missing = _creation_failed(wanted.seen, progress) or _no_pods(wanted)
+        missing = _creation_failed(wanted, progress) or _no_pods(wanted)
         return false(missing.reason, f"{missing.message}; {found.message}")
-    arrived = complete or (0 < plan.count(Standing.DONE) == plan.present and not plan.overdue)
+    are_done = 0 < plan.standings.number(Standing.DONE) == len(plan.standings.present)
+    arrived = complete or (are_done and not plan.overdue)
     if arrived and plan.standings and not after.ready_pods and not completion.replaces_pods(wanted):
         none_ready = false(Reason.NO_POD_READY, f"{progress}; no pod is ready")
         return stall.with_wrong_image(wanted) or none_ready
     if complete:
-        waits = _waits_for_image(wanted, progress) or _waits_for_workload(wanted, after, progress)
-        waits = waits or _waits_for_record(wanted, after, plan, progress)
-        otherwise = Reason.SUPERSEDED if plan.standings else Reason.SCALED_TO_ZERO
-        text = progress + _brought(wanted, plan) + _gap(wanted, after) + _missed(wanted)
-        return waits or true(Reason.UPGRADED if plan.count(Standing.DONE) else otherwise, text)
+        return stall.with_wrong_image(wanted) or _when_complete(outcome, after, progress)
     if plan.fallback and rolling_update.is_fallback_under_way(wanted, plan):
         takes_steps = plan.replacement is Replacement.IN_STEPS
         text = f"{progress}; {plan.fallback.text}{crash_of(wanted, plan.target, names_log=True)}"
@@ -80,22 +77,11 @@ def _main_fact(outcome: Outcome, after: HotUpgradeStatus) -> ConditionContent:
     if (stalled := stall.stall(wanted, plan)) is not None:
         kept = "" if stalled.reason == Reason.PODS_NOT_REPLACED else _kept(wanted)  # it says why
         return false(stalled.reason, f"{stalled.message}{kept}; {progress}")
-    if failed := _creation_failed(wanted.seen, progress) or _not_stored(wanted, plan, progress):
+    if failed := _creation_failed(wanted, progress) or _not_stored(wanted, plan, progress):
         return failed
     if completion.replaces_pods(wanted):
         return _rolling_out(wanted, plan)
-    if plan.waits_for_rollout:
-        what = "another image" if wanted.rolls_out_image else "its pod template"
-        text = f"the workload is rolling out {what}; the upgrade begins after that"
-        return false(Reason.WORKLOAD_ROLLING, text)
-    if _waits_for_memory(wanted, plan):
-        findings = [e for e in after.preflight if e.check == PreflightCheck.MEMORY_HEADROOM]
-        return false(Reason.PREFLIGHT, f"{progress}; {most_serious(findings)[2]}")
-    if plan.overdue:
-        deadline = wanted.spec.progress_deadline_seconds
-        text = with_cause(wanted, f"no progress for {deadline} s; {progress}")
-        return false(Reason.PROGRESS_DEADLINE_EXCEEDED, text)
-    return _in_progress(wanted, after, plan, progress)
+    return _in_progress(outcome, after, progress)
 
 
 def rejected_entry(wanted: Wanted, after: HotUpgradeStatus) -> HistoryEntry | None:
@@ -104,7 +90,7 @@ def rejected_entry(wanted: Wanted, after: HotUpgradeStatus) -> HistoryEntry | No
         return None  # the spec has changed since, and no pod is left to roll back
     if not is_rejected(after, after.rejected_revision, wanted.generation):
         return None
-    known = entry(after, after.rejected_revision)
+    known = last_rejected(after)
     if known is None or wanted.is_accepted:
         return known
     # A pipeline that waits for the next image must not fail because of the one before.
@@ -120,18 +106,22 @@ def progress_text(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> str:
         return pods
     if restart_of(plan.target.revision) and after.restart.cause:
         pods += f"; a restart for {after.restart.cause}"
-    again = (
-        f"{p.name} starts again: {p.progress.message}"
-        for p in wanted.pods
-        if p.recovery and p.progress and p.stop
-    )
-    waits = (
-        f"{p.name} waits for {p.agent.waits_for}"
-        for p in wanted.pods
-        if p.agent and p.agent.waits_for
-    )
-    problem = users.problem(wanted, plan.standings) or next(again, "") or next(waits, "")
-    return pods + _step(wanted, after) + _analysis(after) + (f"; {problem}" if problem else "")
+    pods += _step(wanted, after)
+    if after.analysis:
+        result = metric_results.result(after.analysis)
+        pods += f"; analysis {result.phase.value}: {result.message}"
+    problem = users.problem(wanted, plan.standings) or _first_delay(wanted)
+    return f"{pods}; {problem}" if problem else pods
+
+
+def _first_delay(wanted: Wanted) -> str:
+    for pod in wanted.pods:
+        if pod.recovery and pod.progress and pod.stop:
+            return f"{pod.name} starts again: {pod.progress.message}"
+    for pod in wanted.pods:
+        if pod.agent and pod.agent.waits_for:
+            return f"{pod.name} waits for {pod.agent.waits_for}"
+    return ""
 
 
 def _waits_for_first_pod(wanted: Wanted) -> bool:
@@ -140,48 +130,40 @@ def _waits_for_first_pod(wanted: Wanted) -> bool:
     return wanted.is_pulling and not wanted.pods
 
 
-def _waits_for_image(wanted: Wanted, progress: str) -> ConditionContent | None:
-    if wrong := stall.with_wrong_image(wanted):
-        return wrong
+def _when_complete(outcome: Outcome, after: HotUpgradeStatus, progress: str) -> ConditionContent:
+    """Every pod has the version. Success still waits for the image, the rollout and the record."""
+    wanted, plan = outcome.wanted, outcome.plan
     if moved_tag(wanted.image_facts):
         text = "pods with the ENTRYPOINT and CMD of its former image must be replaced"
         return false(Reason.ROLLING_OUT, f"the tag of {wanted.app.image} has moved: {text}")
-    text = f"{progress}; a pod reports the command and the stop signal of the image"
-    return (
-        false(Reason.RESOLVING_IMAGE, with_cause(wanted, text)) if wanted.images.is_busy else None
-    )
-
-
-def _waits_for_workload(
-    wanted: Wanted, after: HotUpgradeStatus, progress: str
-) -> ConditionContent | None:
+    if wanted.images.is_busy:
+        text = f"{progress}; a pod reports the command and the stop signal of the image"
+        return false(Reason.RESOLVING_IMAGE, with_cause(wanted, text))
     if after.awaits_last_pod or (wanted.follows_workload and wanted.release.holds_rollout):
         reason = Reason.WORKLOAD_ROLLING if after.awaits_last_pod else Reason.UPGRADING
-        return false(reason, f"{progress}; the workload's rollout has not ended yet")
-    return None
-
-
-def _waits_for_record(
-    wanted: Wanted, after: HotUpgradeStatus, plan: Plan, progress: str
-) -> ConditionContent | None:
-    """A pipeline may delete the HotUpgrade next, and then only the workload has the version."""
+        return false(reason, f"{progress}; {ROLLOUT_GOES_ON}")
+    # A pipeline may delete the HotUpgrade next, and then only the workload has the version.
     is_recording = plan.stages.store and not wanted.seen.workload.data_version_refusal
     if after.unrecorded_revision and is_recording:
         return false(Reason.UPGRADING, f"{progress}; the workload does not record it yet")
-    return None
+    text = progress + _brought(wanted, plan) + _gap(wanted, after)
+    if missed := missed_injection.missed(wanted):
+        text += f"; only a new pod gets all of the spec: {first_of(len(missed), *missed[0])}"
+        text += _kept(wanted)
+    otherwise = Reason.SUPERSEDED if plan.standings else Reason.SCALED_TO_ZERO
+    return true(Reason.UPGRADED if plan.standings.has(Standing.DONE) else otherwise, text)
 
 
 def _rolling_out(wanted: Wanted, plan: Plan) -> ConditionContent:
     """A failed pull does not stall it: the node tries again, as it does without hotupgrade."""
     image = wanted.app.image
-    failing = (p for p in wanted.pods if p.lacks_image and p.origin == image and not p.is_ending)
+    failing = (pod for pod in wanted.staying_pods if pod.lacks_image and pod.origin == image)
     if pod := next(failing, None):
         text = f"the node of {pod.name} cannot pull {image}: check its name, tag and pull secret"
-        return false(
-            Reason.IMAGE_UNAVAILABLE, f"{text}; `kubectl describe pod {pod.name}` says why"
-        )
+        text += f"; `kubectl describe pod {pod.name}` says why"
+        return false(Reason.IMAGE_UNAVAILABLE, text)
     if rolling_update.awaits_controller(wanted):
-        ends_hold = stall.last_ready_reason(wanted) == Reason.UPGRADING
+        ends_hold = failure.ready_reason(wanted.seen.status) == Reason.UPGRADING
         reason = Reason.UPGRADING if ends_hold else Reason.WORKLOAD_ROLLING
         return false(reason, "the workload's controller has not seen its last change yet")
     text = "the workload is rolling out its image: its controller replaces the pods"
@@ -193,8 +175,8 @@ def _ungated(wanted: Wanted) -> str:
     return "; no step or analysis stops this rolling update" if is_gated(wanted.spec) else ""
 
 
-def _creation_failed(seen: Observation, progress: str) -> ConditionContent | None:
-    why = seen.workload.creation_failure
+def _creation_failed(wanted: Wanted, progress: str) -> ConditionContent | None:
+    why = wanted.seen.workload.creation_failure
     text = f"{progress}; the workload cannot create pods: {why}"
     return false(Reason.POD_CREATION_FAILED, text) if why else None
 
@@ -207,22 +189,21 @@ def _not_stored(wanted: Wanted, plan: Plan, progress: str) -> ConditionContent |
     return false(Reason.DATA_VERSION_REFUSED, f"{progress}; {text}: {why}")
 
 
-def _rolled_back(
-    wanted: Wanted, rejected: HistoryEntry, after: HotUpgradeStatus, plan: Plan, progress: str
-) -> str:
+def _rolled_back(outcome: Outcome, rejected: HistoryEntry, after: HotUpgradeStatus) -> str:
+    wanted, plan, is_halted = outcome.wanted, outcome.plan, outcome.plan.goal is Goal.HALT
     # The log that the status has at the moment of a rejection is that of an earlier failure.
     cause = rejected.message if plan.rejection else failure.cause(rejected, after)
-    text = f"{failure.outcome(rejected, after, plan.goal is Goal.HALT)}: {cause}"
+    text = f"{failure.outcome(rejected, after, is_halted)}: {cause}"
     # If all pods were created with the failed image, the stable revision has that image's name.
-    text += f"; {progress}" if after.updated_pods or plan.goal is not Goal.HALT else ""
-    is_hot = plan.goal is not Goal.HALT and plan.fallback is None and not wanted.follows_workload
+    text += f"; {progress_text(wanted, after, plan)}" if after.updated_pods or not is_halted else ""
+    is_hot = not (is_halted or plan.fallback or wanted.follows_workload)
     if is_hot and after.updated_pods < after.pods == after.ready_pods:
         text += "; the others are rolling back"  # a pipeline prints this count, and none after it
     if after.lacks_failed_pod:
-        retry = failure.command("retry", (wanted.seen.namespace, wanted.seen.name))
+        retry = failure.command("retry", wanted.seen.key)
         text += f"; no pod that started it is left: deploy a fix, or run `{retry}`"
-    elif plan.goal is Goal.HALT:
-        undo = failure.command("undo", (wanted.seen.namespace, wanted.seen.name))
+    elif is_halted:
+        undo = failure.command("undo", wanted.seen.key)
         text += (
             "; it may have migrated the data, so the pods that started it keep it: "
             f"{failure.despite_errors(wanted.seen.key, after)}fix the pod "
@@ -251,7 +232,7 @@ def _after_failed_process(wanted: Wanted, rejected: HistoryEntry, after: HotUpgr
     """Says where the cause is. A process that has had users could run beside the old one."""
     name, namespace, text = wanted.seen.name, wanted.seen.namespace, ""
     pod = next((each for each in wanted.pods if each.name == rejected.pod), None)
-    if pod is None or (last := pod.progress) is None or last.revision != rejected.revision:
+    if pod is None or (last := pod.upgrade_to(rejected.revision)) is None:
         return ""
     if after.upgrades and not after.failure_log.lines:
         where = "--all-containers" if pod.twin else f"--container {pod.record.container}"
@@ -291,12 +272,6 @@ def _brought(wanted: Wanted, plan: Plan) -> str:
     return f"; a hot upgrade brought {image.path or 'the whole image'}" if hot else ""
 
 
-def _missed(wanted: Wanted) -> str:
-    if not (pods := missed_injection.missed(wanted)):
-        return ""
-    return f"; only a new pod gets all of the spec: {first_of(len(pods), *pods[0])}{_kept(wanted)}"
-
-
 def _kept(wanted: Wanted) -> str:
     return f"; it is not replaced: {why}" if (why := missed_injection.why_kept(wanted)) else ""
 
@@ -309,19 +284,22 @@ def _gap(wanted: Wanted, after: HotUpgradeStatus) -> str:
     return f"; {gap.waited_clients} clients waited, for at most {seconds}" if gap.pod else ""
 
 
-def _waits_for_memory(wanted: Wanted, plan: Plan) -> bool:
-    """Returns whether every pod that is not upgraded yet lacks memory for a second process."""
-    if plan.goal is not Goal.UPGRADE or plan.count(Standing.RUNNING):
-        return False
-    waiting = [pod for pod, where in plan.standings if where is Standing.WAITING]
-    short = [second_process.is_short(pod, wanted.spec) for pod in waiting]
-    return bool(short) and all(short)
-
-
-def _in_progress(
-    wanted: Wanted, after: HotUpgradeStatus, plan: Plan, progress: str
-) -> ConditionContent:
-    """Says what an upgrade without problems waits for."""
+def _in_progress(outcome: Outcome, after: HotUpgradeStatus, progress: str) -> ConditionContent:
+    """Says what a hot upgrade waits for that can still complete."""
+    wanted, plan = outcome.wanted, outcome.plan
+    if plan.waits_for_rollout:
+        what = "another image" if wanted.rolls_out_image else "its pod template"
+        text = f"the workload is rolling out {what}; the upgrade begins after that"
+        return false(Reason.WORKLOAD_ROLLING, text)
+    waiting = plan.standings.at(Standing.WAITING)
+    is_due = waiting and plan.goal is Goal.UPGRADE and not plan.standings.has(Standing.RUNNING)
+    if is_due and all(second_process.is_short(pod, wanted.spec) for pod in waiting):
+        findings = [e for e in after.preflight if e.check == PreflightCheck.MEMORY_HEADROOM]
+        return false(Reason.PREFLIGHT, f"{progress}; {summary(findings)}")
+    if plan.overdue:
+        deadline = wanted.spec.progress_deadline_seconds
+        text = with_cause(wanted, f"no progress for {deadline} s; {progress}")
+        return false(Reason.PROGRESS_DEADLINE_EXCEEDED, text)
     if plan.goal is Goal.WAIT or wanted.awaits_promotion:
         return false(Reason.PAUSED, progress)
     if plan.network is not None and plan.network.blocking:
@@ -329,8 +307,9 @@ def _in_progress(
     if not plan.standings:
         return _no_pods(wanted)
     # The last pod of a rolling update may wait for its agent. That is no hot upgrade.
-    rolls = None if wanted.release.holds_rollout else _waits_for_workload(wanted, after, progress)
-    return rolls or false(Reason.UPGRADING, with_cause(wanted, progress))
+    if after.awaits_last_pod and not wanted.release.holds_rollout:
+        return false(Reason.WORKLOAD_ROLLING, f"{progress}; {ROLLOUT_GOES_ON}")
+    return false(Reason.UPGRADING, with_cause(wanted, progress))
 
 
 def _no_pods(wanted: Wanted) -> ConditionContent:
@@ -354,10 +333,3 @@ def _step(wanted: Wanted, after: HotUpgradeStatus) -> str:
         return "; all steps are done" + (", rollback window" if after.window_started_at else "")
     text = msgspec.json.encode(steps[index]).decode()
     return f"; step {index + 1} of {len(steps)}: {text}"
-
-
-def _analysis(after: HotUpgradeStatus) -> str:
-    if not after.analysis:
-        return ""
-    result = metric_results.result(after.analysis)
-    return f"; analysis {result.phase.value}: {result.message}"

@@ -6,76 +6,64 @@ from hotupgrade_operator.release.delivery.replace import wrong_image
 from hotupgrade_operator.release.delivery.replace.missed_injection import why_wrong_image_stays
 from hotupgrade_operator.release.delivery.replace.next_replacement import UNAVAILABLE
 from hotupgrade_operator.release.delivery.replace.rolling import STUCK
-from hotupgrade_operator.release.model.condition import (
-    ConditionContent,
-    ConditionType,
-    Reason,
-    false,
-)
+from hotupgrade_operator.release.model.condition import ConditionContent, Reason, false
 from hotupgrade_operator.release.model.delivery import Cause
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.pods.standing import FINISHED, Standing
-from hotupgrade_operator.release.rollout.outcome.completion import (
-    lacks_label,
-    left_behind,
-    replaces_pods,
-)
+from hotupgrade_operator.release.rollout.outcome import completion
 from hotupgrade_operator.release.rollout.plan import Plan
-from hotupgrade_operator.release.status import source_conditions
-from hotupgrade_operator.release.status.pod_problems import first_of, other_image, problem_of
+from hotupgrade_operator.release.status import pod_reports
+from hotupgrade_operator.release.status.failure import ready_reason
 
 
 def stall(wanted: Wanted, plan: Plan) -> ConditionContent | None:
     """Returns why the upgrade cannot complete unless somebody changes the spec or the pods: no
     rolling update replaces the pods that are left. None if it can. A lack of memory does not count,
     because it may end at any time."""
-    if lacks_label(wanted):
+    if completion.lacks_label(wanted):
         return false(Reason.NO_PODS)  # `ready_condition` lists all that is missing
-    return _stall_in_pods(wanted, plan)
-
-
-def _stall_in_pods(wanted: Wanted, plan: Plan) -> ConditionContent | None:
     if wanted.is_pulling:  # the plan is still that of the version before
         return None
-    if count := left_behind(wanted):
+    if count := completion.left_behind(wanted):
         why = wanted.seen.workload.unrollable
         text = f"{count} pods have an earlier pod template, and the workload keeps them: {why}"
         return false(Reason.PODS_NOT_REPLACED, text)
-    if _all_have_another_image(plan):
+    is_stable = plan.target.revision == plan.memory.stable_revision
+    replaced = plan.standings.number(Standing.SUPERSEDED)
+    if 0 < replaced == len(plan.standings.present) and not is_stable:
         text = "to run the artifact with this image, change the spec (artifact.version is enough)"
-        return false(Reason.SUPERSEDED, f"{other_image(plan)}; {text}")
+        return false(Reason.SUPERSEDED, f"{pod_reports.other_image(plan)}; {text}")
     is_stuck = plan.replacement in STUCK
     if is_stuck and plan.fallback and plan.fallback.reason == Reason.ROLLOUT_UNDONE:
         return false(Reason.ROLLOUT_UNDONE, plan.fallback.why_stuck)
-    hot_only = not wanted.spec.strategy.may_roll
-    stable = plan.target.revision == plan.memory.stable_revision
-    if not (hot_only or stable or is_stuck):
-        return None
-    if _may_still_arrive(wanted, plan):
+    may_roll = wanted.spec.strategy.may_roll and not (is_stable or is_stuck)
+    if may_roll or _may_still_arrive(wanted, plan):
         return None
     if any(pod.keeps_crashing for pod, _ in wrong_image.pods(wanted)):
         return with_wrong_image(wanted)  # it is not the template's version that crashes
+    return _of_pods_left(wanted, plan, is_stable=is_stable)
+
+
+def _of_pods_left(wanted: Wanted, plan: Plan, *, is_stable: bool) -> ConditionContent | None:
+    """Names the first pod that lacks the version, if none of them can get it hot."""
     left = plan.standings.without(*FINISHED)
     obstacles = pod_obstacles(wanted, left)
-    if not left or any(
-        pod.name not in obstacles or obstacles[pod.name].cause is Cause.MEMORY_HEADROOM
-        for pod, _ in left
-    ):
+    lasting = [each for each in obstacles.values() if each.cause is not Cause.MEMORY_HEADROOM]
+    if not left or len(lasting) < len(left):
         return None
     pod, where = left[0]
     if where in (Standing.NOT_INJECTED, Standing.NOT_CAPABLE):
-        return false(where.value, f"{pod.name}: {problem_of(pod, where)}")
+        return false(where.value, f"{pod.name}: {pod_reports.problem_of(pod, where)}")
     if pod.crash_looping and pod.committed_revision == plan.target.revision:
         text = f"{pod.name} has the version, and its app crashes at each start: see `kubectl logs`"
         why = f"; {pod.start_problem}" if pod.start_problem else ""
         return false(FailureReason.PROCESS_EXITED.value, text + why)
-    if pod.boot_failure and (
-        unusable := source_conditions.of_revision(wanted, pod.awaited_revision)
-    ):
-        return unusable  # its successor would wait, too
+    for source in pod_reports.failed_sources(wanted):
+        if pod.boot_failure and source.revision == pod.awaited_revision:
+            return false(Reason.SOURCE_UNAVAILABLE, source.message)  # its successor would wait, too
     obstacle = obstacles[pod.name]
     # Here a deleted pod would boot the stable version, which may be what crashes.
-    if hot_only and not stable:
+    if not (wanted.spec.strategy.may_roll or is_stable):
         advice = "set spec.strategy.type to HotIfPossible to allow a rolling update"
         return false(obstacle.cause.value, f"{obstacle.message}; {advice}")
     text = f"{pod.name} does not run the version: {obstacle.message}; delete the pod to replace it"
@@ -90,15 +78,15 @@ def with_wrong_image(wanted: Wanted) -> ConditionContent | None:
     kept = f"{why}, so it stays: delete it"
     if not wrong_image.have_template_image(wanted):
         kept += ", or set its image in the template"
-    advice = kept if why else "it is to be replaced"
-    return false(Reason.PODS_NOT_REPLACED, f"{first_of(len(wrong), *wrong[0])}; {advice}")
+    first = pod_reports.first_of(len(wrong), *wrong[0])
+    return false(Reason.PODS_NOT_REPLACED, f"{first}; {kept if why else 'it is to be replaced'}")
 
 
 def pods_of_new_stall(wanted: Wanted, plan: Plan) -> frozenset[str]:
     """Returns the UIDs of the pods that a stall rests on, if the status lacks it so far. Finished
     pods count too: one with a wrong image delays the replacement of the others."""
     found = stall(wanted, plan)
-    if found is None or found.reason == last_ready_reason(wanted):
+    if found is None or found.reason == ready_reason(wanted.seen.status):
         return frozenset()
     return frozenset(pod.uid for pod in wanted.pods if not pod.terminating)
 
@@ -106,27 +94,12 @@ def pods_of_new_stall(wanted: Wanted, plan: Plan) -> frozenset[str]:
 def _may_still_arrive(wanted: Wanted, plan: Plan) -> bool:
     """Returns whether pods are being replaced or are about to be, or the agent of a new one has not
     answered yet."""
-    if replaces_pods(wanted) or (plan.fallback and plan.replacement not in STUCK):
+    if completion.replaces_pods(wanted) or (plan.fallback and plan.replacement not in STUCK):
         return True
-    if wrong_image.pods(wanted) and _wrong_image_is_replaced(wanted):
-        return True
-    unreachable = (pod for pod, where in plan.standings if where is Standing.UNREACHABLE)
-    return any(not pod.needs_replacement for pod in unreachable)
-
-
-def _wrong_image_is_replaced(wanted: Wanted) -> bool:
-    """A pod that starts delays the replacement only until it is ready."""
-    why = why_wrong_image_stays(wanted)
-    starts = any(pod.is_live and pod.may_become_ready for pod in wanted.pods)
-    return not why or (why == UNAVAILABLE and starts)
-
-
-def _all_have_another_image(plan: Plan) -> bool:
-    """Returns whether the image of every pod was replaced before the target was stable."""
-    replaced = 0 < plan.count(Standing.SUPERSEDED) == plan.present
-    return replaced and plan.target.revision != plan.memory.stable_revision
-
-
-def last_ready_reason(wanted: Wanted) -> str:
-    conditions = wanted.seen.status.conditions
-    return next((each.reason for each in conditions if each.type == ConditionType.READY), "")
+    if wrong_image.pods(wanted):
+        why = why_wrong_image_stays(wanted)
+        # A pod that starts delays the replacement only until it is ready.
+        starts = any(pod.may_become_ready for pod in wanted.live_pods)
+        if not why or (why == UNAVAILABLE and starts):
+            return True
+    return any(not pod.needs_replacement for pod in plan.standings.at(Standing.UNREACHABLE))

@@ -17,14 +17,14 @@ from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.delivery import Cause
 from hotupgrade_operator.release.model.image_source import tag_of
 from hotupgrade_operator.release.model.resolution import Invalid
-from hotupgrade_operator.release.model.revisions import entry, stable
-from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
+from hotupgrade_operator.release.model.revisions import entry, last_rejected, stable
+from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, Goal
 from hotupgrade_operator.release.rollout.outcome.completion import replaces_pods
 from hotupgrade_operator.release.rollout.outcome.rolling_update import has_stable_template
 from hotupgrade_operator.release.rollout.plan import Plan
-from hotupgrade_operator.release.status.stall import last_ready_reason
-from hotupgrade_operator.release.status.upgrade_records import running
+from hotupgrade_operator.release.status.failure import ready_reason
+from hotupgrade_operator.release.status.upgrade_records import numbered, running
 
 MAX_NAME_CHARACTERS = 253
 NOT_HELD = Why(
@@ -41,10 +41,10 @@ NOT_KEPT = Why(
 
 
 def stable_version(wanted: Wanted, status: HotUpgradeStatus) -> UpgradeRecord | None:
-    """Returns what the pods run without an upgrade, or None if that is not known yet."""
+    """Returns the first record: what the pods run without an upgrade, or None if not known yet."""
     target, workload = stable(status), wanted.seen.workload
     found = UpgradeRecord(
-        number=0,
+        number=1,
         revision=target.revision,
         version=target.version,
         image=target.image,
@@ -74,18 +74,14 @@ def wanted_version(wanted: Wanted, plan: Plan, status: HotUpgradeStatus) -> Upgr
         is_own = program_of(target.revision) == IMAGE_REVISION
         version = status.image_version if is_own else target.version
         return UpgradeRecord(number=0, revision=target.revision, version=version)
-    image, rejected = wanted.app.image, entry(status, status.rejected_revision)
+    image, rejected = wanted.app.image, last_rejected(status)
     is_rejected = plan.goal in AFTER_REJECTION and rejected is not None and rejected.image == image
-    is_invalid = isinstance(wanted.resolution, Invalid)
-    if not image or is_rejected or is_invalid:
+    if not image or is_rejected or isinstance(wanted.resolution, Invalid):
         return None
-    is_checked = plan.goal in (Goal.UPGRADE, Goal.WAIT)
-    return UpgradeRecord(
-        number=0,
-        revision=target.revision if is_checked else "",
-        version=(target.version if is_checked else "") or tag_of(image),
-        image=image,
-    )
+    unchecked = UpgradeRecord(number=0, version=tag_of(image), image=image)
+    if plan.goal not in (Goal.UPGRADE, Goal.WAIT):
+        return unchecked
+    return replace(unchecked, revision=target.revision, version=target.version or unchecked.version)
 
 
 def new_rejection(before: HotUpgradeStatus, after: HotUpgradeStatus) -> HistoryEntry | None:
@@ -131,13 +127,13 @@ def _why_left_to_workload(wanted: Wanted, record: UpgradeRecord) -> Why:
         return Why(CauseId.ROLLOUT_PAUSED, f"the rollout was not held: {workload.unrollable}")
     if record.author.user:  # only a hold names one
         return HOLD_REMOVED
-    is_new = all(each.number != record.number for each in before.upgrades)
+    is_new = numbered(before, record.number) is None
     return UNDER_WAY if is_new and before.awaits_last_pod else NOT_HELD
 
 
 def rolls_after_hold(wanted: Wanted) -> bool:
     """Returns whether a hot release's hold has just ended, and pods are left to replace."""
-    has_ended = has_stable_template(wanted) and last_ready_reason(wanted) == Reason.UPGRADING
+    has_ended = has_stable_template(wanted) and ready_reason(wanted.seen.status) == Reason.UPGRADING
     return has_ended and replaces_pods(wanted) and not wanted.seen.workload.only_unobserved
 
 
@@ -180,32 +176,27 @@ def replaced_pod(wanted: Wanted, plan: Plan, record: UpgradeRecord) -> Why:
     if (steps := plan.fallback) and plan.replacement is Replacement.IN_STEPS:
         is_begun = any(isinstance(each, ReplacePods) for each in plan.actions)
         return Why(steps.cause_id or CauseId.POD_REPLACED, steps.message if is_begun else "")
-    return Why(CauseId.POD_REPLACED, _single_pod(wanted, plan, record))
-
-
-def _single_pod(wanted: Wanted, plan: Plan, record: UpgradeRecord) -> str:
     if name := deleted_pod(plan):
-        return f"the operator replaced the pod {name}"
+        return Why(CauseId.POD_REPLACED, f"the operator replaced the pod {name}")
     if name := _deleted_for_undo(wanted, record):
-        return f"the pod {name} was replaced, to go back"
-    present = [pod for pod in wanted.pods if not pod.is_ending]
-    new = [pod for pod in present if record.image and is_before(record.started_at, pod.created)]
-    if len(new) < len(present):  # a pod that a scale-up has added gets the release hot
-        new = [p for p in new if p.origin == record.image and not restart_of(record.revision)]
-    new = new or _created_for_failed_try(wanted, record)
-    return f"the pod {new[0].name} was created during the upgrade" if new else ""
+        return Why(CauseId.POD_REPLACED, f"the pod {name} was replaced, to go back")
+    if name := _created_meanwhile(wanted, record):
+        return Why(CauseId.POD_REPLACED, f"the pod {name} was created during the upgrade")
+    return NO_CAUSE
 
 
-def _created_for_failed_try(wanted: Wanted, record: UpgradeRecord) -> list[AssessedPod]:
-    """A release that goes on after a halt gets a new record. Its pods may have been replaced during
-    the one before."""
-    failed = (e for e in wanted.seen.status.upgrades if e.number == record.number - 1)
-    last = next((each for each in failed if each.result == Result.REJECTED), None)
-    if last is None or not record.image or last.image != record.image:
-        return []
-    created = (pod for pod in wanted.pods if is_before(last.started_at, pod.created))
-    is_restart = restart_of(record.revision)
-    return [p for p in created if p.origin == record.image and not (p.is_ending or is_restart)]
+def _created_meanwhile(wanted: Wanted, record: UpgradeRecord) -> str:
+    """Names a pod that got the followed image by its creation. A release that goes on after a halt
+    gets a new record, and its pods may have been replaced during the one before."""
+    present = wanted.staying_pods if record.image else []
+    if present and all(is_before(record.started_at, pod.created) for pod in present):
+        return present[0].name
+    since, last = record.started_at, numbered(wanted.seen.status, record.number - 1)
+    if last and (last.result, last.image) == (Result.REJECTED, record.image):
+        since = last.started_at or since
+    # A pod that a scale-up has added gets the release hot.
+    own = (pod for pod in present if pod.origin == record.image and not restart_of(record.revision))
+    return next((pod.name for pod in own if is_before(since, pod.created)), "")
 
 
 def _deleted_for_undo(wanted: Wanted, record: UpgradeRecord) -> str:

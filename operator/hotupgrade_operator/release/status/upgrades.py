@@ -5,9 +5,11 @@ from msgspec.structs import replace
 
 from hotupgrade_api.analysis_status import MetricStatus
 from hotupgrade_api.artifact import IMAGE_REVISION
+from hotupgrade_api.plain_text import plain
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus, Phase
 from hotupgrade_api.revision import restart_of
 from hotupgrade_api.upgrade_record import MeasuredValue, Method, Result, UpgradeRecord
+from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.release.model.causes import NO_CAUSE, CauseId, Why
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.delivery import Cause
@@ -16,7 +18,6 @@ from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.outcome.settle import Outcome
 from hotupgrade_operator.release.status import upgrade_facts as facts
-from hotupgrade_operator.release.status.plain_messages import plain
 from hotupgrade_operator.release.status.upgrade_records import running
 
 MAX_BYTES = 64 << 10
@@ -26,13 +27,15 @@ NO_RECORD = UpgradeRecord(number=0)
 Records = list[UpgradeRecord]
 
 
-def with_upgrades(outcome: Outcome, after: HotUpgradeStatus, time: str) -> HotUpgradeStatus:
-    """`time` is RFC 3339."""
+def with_upgrades(outcome: Outcome, after: HotUpgradeStatus) -> HotUpgradeStatus:
     wanted, plan = outcome.wanted, outcome.plan
-    records = _with_first_version(wanted, after, _with_image(wanted, after))
-    if not records:
-        return after
-    change = _Change(outcome, after, time)
+    records = _with_image(wanted, after)
+    # The records begin with the stable version, so there are none until that is known.
+    if not (records and (running(records) or records[0].number == 1)):
+        if (first := facts.stable_version(wanted, after)) is None:
+            return after
+        records = [first, *records]
+    change = _Change(outcome, after)
     if (rejected := facts.new_rejection(wanted.seen.status, after)) is not None:
         records = change.reject(records, rejected)
     if (new := facts.wanted_version(wanted, plan, after)) is not None:
@@ -46,15 +49,13 @@ def with_upgrades(outcome: Outcome, after: HotUpgradeStatus, time: str) -> HotUp
 class _Change:
     """What one reconcile changes. Each method returns new records."""
 
-    def __init__(self, outcome: Outcome, after: HotUpgradeStatus, time: str) -> None:
+    def __init__(self, outcome: Outcome, after: HotUpgradeStatus) -> None:
         self._outcome, self._wanted, self._plan = outcome, outcome.wanted, outcome.plan
-        self._after, self._time = after, time
+        self._after, self._time = after, format_time(outcome.wanted.now)
 
     def reject(self, records: Records, why: HistoryEntry) -> Records:
         """`undo` rejects the stable version, whose record keeps its times and values."""
-        version = UpgradeRecord(
-            number=0, revision=why.revision, version=why.version, image=why.image
-        )
+        version = replace(NO_RECORD, revision=why.revision, version=why.version, image=why.image)
         found = running(records)
         if not records[-1].result and _is_same(records[-1], version):
             found = records[-1]
@@ -62,10 +63,8 @@ class _Change:
             records = self._begin(self._supersede(records), version)
             found = records[-1]
         ended = found if found.result else self._end(found, self._after.analysis)
-        changed = _with_reason(
-            replace(ended, result=Result.REJECTED.value), why.reason, why.message
-        )
-        return [changed if each is found else each for each in records]
+        ended = replace(ended, result=Result.REJECTED.value)
+        return [_with_reason(ended, why.reason, why.message) if e is found else e for e in records]
 
     def go_to(self, records: Records, new: UpgradeRecord) -> Records:
         """Begins an upgrade, unless the pods have the version or are on their way to it."""
@@ -86,7 +85,7 @@ class _Change:
         if other_image and new.version not in ("", stable.version):
             fact = replace(new, ended_at=self._time, result=Result.STABLE.value)
             fact = replace(fact, cause=CauseId.IMAGE_NOT_FOLLOWED.value)
-            return _numbered([*records, fact])
+            return _appended(records, fact)
         return records
 
     def advance(self, records: Records, new: UpgradeRecord) -> Records:
@@ -101,11 +100,8 @@ class _Change:
         is_restart = restart_of(revision) == after.restart.number
         if is_restart and after.restart.cause and not last.message:
             last = _with_reason(last, "", f"a restart for {after.restart.cause}")
-        if (
-            new.revision
-            and not last.method
-            and (why := facts.why_rolled(wanted, plan, after, last))
-        ):
+        is_undecided = new.revision and not last.method
+        if is_undecided and (why := facts.why_rolled(wanted, plan, after, last)):
             last = _with_cause(_rolled(last), *why)
         if new.revision == after.update_revision != IMAGE_REVISION and not after.going_back:
             done, known = after.current_step_index, last.steps_ended_at
@@ -156,10 +152,9 @@ class _Change:
     def _end(self, record: UpgradeRecord, analysis: list[MetricStatus]) -> UpgradeRecord:
         values = [MeasuredValue(name=m.name, phase=m.phase.value, value=m.value) for m in analysis]
         record = self._with_replacement(record, is_over=True)
-        method = Method.ROLLED if record.reason == Reason.POD_REPLACED else Method.HOT
-        return replace(
-            record, ended_at=self._time, method=record.method or method.value, metrics=values
-        )
+        is_replaced = record.reason == Reason.POD_REPLACED
+        method = record.method or (Method.ROLLED if is_replaced else Method.HOT).value
+        return replace(record, ended_at=self._time, method=method, metrics=values)
 
     @property
     def _is_undo(self) -> bool:
@@ -175,7 +170,7 @@ class _Change:
             author=facts.author(self._wanted, self._plan, new, records[-1]),
             started_at=self._time,
         )
-        return _numbered([*records, begun])
+        return _appended(records, begun)
 
     def _supersede(self, records: Records) -> Records:
         """Ends the record that is under way. Its version may have become stable just before."""
@@ -190,14 +185,6 @@ class _Change:
         if has_rolled or (is_stable and is_new and before.phase != Phase.ROLLING_BACK):
             return [*records[:-1], replace(ended, result=Result.STABLE.value)]
         return [*records[:-1], replace(ended, result=Result.SUPERSEDED.value, method=last.method)]
-
-
-def _with_first_version(wanted: Wanted, after: HotUpgradeStatus, records: Records) -> Records:
-    """The records begin with the stable version, so there are none until that is known."""
-    if records and (running(records) or records[0].number == 1):
-        return records
-    stable = facts.stable_version(wanted, after)
-    return _numbered([stable, *records]) if stable else []
 
 
 def _with_image(wanted: Wanted, after: HotUpgradeStatus) -> Records:
@@ -236,11 +223,8 @@ def _with_cause(record: UpgradeRecord, reason: str, why: Why) -> UpgradeRecord:
     return replace(_with_reason(record, reason, why.text), cause=str(why.id))
 
 
-def _numbered(records: Records) -> Records:
-    done: Records = []
-    for each in records:
-        done.append(each if each.number else replace(each, number=(done or [each])[-1].number + 1))
-    return done
+def _appended(records: Records, new: UpgradeRecord) -> Records:
+    return [*records, replace(new, number=records[-1].number + 1)]
 
 
 def _shortened(records: Records, wanted: Wanted) -> Records:

@@ -9,7 +9,6 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
-from hotupgrade_api.agent_messages import AgentStatus
 from hotupgrade_api.artifact import (
     ARCHIVES,
     Artifact,
@@ -24,16 +23,11 @@ from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.objects.kube.object_references import watched_kinds
 from hotupgrade_operator.objects.kube.pod_template import Container
 from hotupgrade_operator.objects.records.injection_record import needs_stand_in
+from hotupgrade_operator.release.model.observation import UNREAD, Observation, PodObservation
 
 # A launcher handles each of these as a stop, whatever its options are.
 USUAL_STOP_SIGNALS = ("SIGTERM", "SIGINT", "SIGQUIT")
 RESTART = "(kubectl rollout restart)"
-# spec.handoff.mode -> the launcher's mode. Any mode fits one that is not here.
-LAUNCHER_MODES = {
-    HandoffMode.TRANSPARENT: Mode.TRANSPARENT.value,
-    HandoffMode.ACTIVATION: Mode.ACTIVATION.value,
-    HandoffMode.SIGNAL: Mode.SIGNAL.value,
-}
 
 
 def launcher_settings(handoff: Handoff) -> Handoff:
@@ -89,27 +83,30 @@ def find_drift(record: InjectionRecord, spec: HotUpgradeSpec) -> Drift:
     return Drift(missing_launcher(record, spec), why, outdated_settings(record, spec))
 
 
-def other_mode(agent: AgentStatus, handoff: Handoff) -> str:
-    """Returns why the launcher's mode does not fit. A container keeps its mode."""
-    if LAUNCHER_MODES.get(handoff.mode) in (None, agent.mode):
+def incapable(seen: Observation, pod: PodObservation, spec: HotUpgradeSpec, drift: Drift) -> str:
+    """Says why the pod cannot go hot with this spec, although its agent says that it can."""
+    agent, mode = pod.agent, spec.handoff.mode
+    if spec is UNREAD or not (agent and agent.hot_capable and agent.launcher):
         return ""
-    return (
-        f"its launcher runs in mode {agent.mode}, spec.handoff.mode is {handoff.mode.value}; "
-        f"a new pod runs in that one {RESTART}"
-    )
+    if mode is not HandoffMode.AUTO and agent.mode != Mode[mode.name]:  # a container keeps its mode
+        text = f"its launcher runs in mode {agent.mode}, spec.handoff.mode is {mode.value}"
+        return f"{text}; a new pod runs in that one {RESTART}"
+    # Its agent would start the archive itself, and reject a good version.
+    if not agent.takes_program and _is_packed_program(spec.artifact):
+        return f"its agent cannot take the program out of an archive; a new pod's can {RESTART}"
+    app = seen.workload.app(spec.container)
+    why = "" if seen.ends_as_begun else lacks_stand_in(pod.record, spec.artifact, app)
+    return why or drift.for_handover
 
 
-def runs_archive(agent: AgentStatus, artifact: Artifact | None) -> str:
-    """Returns why the agent would start the archive itself, and reject a good version. The operator
-    does not see the file, so it goes by the name."""
-    if agent.takes_program or artifact is None or artifact.format is not ArtifactFormat.AUTO:
-        return ""
+def _is_packed_program(artifact: Artifact | None) -> bool:
+    """The operator does not see the file, so it goes by the name."""
+    if artifact is None or artifact.format is not ArtifactFormat.AUTO:
+        return False
     sources = filter(None, (artifact.source, *(p.source for p in artifact.platforms.values())))
     names = (s.http.url if s.http else s.s3.key if s.s3 else "" for s in sources)
     is_packed = any(is_archive_name(name.partition("?")[0]) for name in names)
-    if not is_packed or is_archive_name(artifact.replaces):
-        return ""
-    return f"its agent cannot take the program out of an archive; a new pod's can {RESTART}"
+    return is_packed and not is_archive_name(artifact.replaces)
 
 
 def lacks_stand_in(record: InjectionRecord, artifact: Artifact | None, app: Container) -> str:
@@ -161,12 +158,11 @@ def _sockets(activation: Activation | None) -> Activation | None:
 
 def _beside_handover(handoff: Handoff) -> dict[str, object]:
     """The settings that a hand-over does not need, by their names in the spec."""
+    watchdog = handoff.activation.watchdog_seconds if handoff.activation else 0
     return {
         "stopSignal": handoff.stop_signal,
         "reopenSignal": handoff.reopen_signal,
         "callsItself": handoff.calls_itself,
         "restartInPlace": handoff.restart_in_place,
-        "activation.watchdogSeconds": (
-            handoff.activation.watchdog_seconds if handoff.activation else 0
-        ),
+        "activation.watchdogSeconds": watchdog,
     }

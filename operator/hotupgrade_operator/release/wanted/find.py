@@ -48,8 +48,8 @@ MOST_NAME_CHARACTERS = 128  # as of artifact.version and of a tag
 
 
 def find_wanted(seen: Observation, now: datetime) -> Wanted:
-    wanted = recovery.recovered(seen, partial(_find, now=now), now)
-    if unchecked := image.without_launcher(wanted, now):
+    wanted = recovery.recovered(seen, partial(_find, now=now))
+    if unchecked := image.without_launcher(wanted):
         wanted = _find(wanted.seen, now, unchecked)
     return wanted
 
@@ -87,9 +87,8 @@ def _find(seen: Observation, now: datetime, unchecked: Resolution | None = None)
             memory = same_apply.without_early_rejection(seen, memory, now)
             edit = same_apply.find_edit(seen, spec, memory, now)
         memory = _for_new_pods(seen, memory, rolls or edit is Edit.COMES_FIRST, now)
-    memory = msgspec.structs.replace(
-        memory, injection=next_injection(seen, now), sources=doubts.states
-    )
+    injection = next_injection(seen, now)
+    memory = msgspec.structs.replace(memory, injection=injection, sources=doubts.states)
     target = target_of(seen, spec, memory, followed) if is_accepted else last_accepted(memory)
     # 4. The delivery, with what the nodes have found in the image.
     of_image = (Why.of_image(resolved), images.unknown_stop_signal)
@@ -160,30 +159,24 @@ def _as_chosen(spec: HotUpgradeSpec, images: ImageView) -> HotUpgradeSpec:
 def _rolls_out_image(seen: Observation, *, is_left: bool) -> bool:
     """Returns whether some pods do not have the template's image yet. With `is_left`, a followed
     image is left to the workload."""
-    images = {container.image for container in seen.workload.containers}
-    agents = (pod.agent for pod in seen.pods if pod.agent and pod.agent.base.image)
-    old = [agent for agent in agents if agent.base.image not in images]
+    agents = (pod.agent for pod in seen.pods if pod.agent and pod.base_image)
+    old = [agent for agent in agents if seen.workload.lacks_image(agent.base.image)]
     # With a partition or OnDelete, a user replaces the pods. Until then they keep what came hot:
     # the program of their own image is an older version.
     stays_hot = is_left and any(program_of(agent.revision) != IMAGE_REVISION for agent in old)
-    return bool(images and old) and (seen.workload.rolling or stays_hot)
+    return bool(old) and (seen.workload.rolling or stays_hot)
 
 
 def _for_new_pods(seen: Observation, memory: Memory, rolls: bool, now: datetime) -> Memory:
     """A revision is made for one image. So its upgrade begins again if one `kubectl apply` changed
     the revision and the image, or if the spec was edited after the image changed. `rolls` means
     that the workload's own rollout comes first."""
-    if memory.update_revision in ("", memory.stable_revision):
+    if not memory.is_updating:
         return memory
     # With a fallback revision, the rollout is the one that the operator started.
     is_one_apply = same_apply.has_just_begun(memory, now) and not memory.fallback_revision and rolls
-    edited = seen.generation != memory.accepted_generation
-    if is_one_apply or (edited and _has_other_image(seen, memory)):
+    known, base = entry(memory, memory.update_revision), current_base(seen)
+    has_other_image = known and known.artifact and base and base.is_other_image(known.base)
+    if is_one_apply or (has_other_image and seen.generation != memory.accepted_generation):
         return msgspec.structs.replace(memory, update_revision="")
     return memory
-
-
-def _has_other_image(seen: Observation, memory: Memory) -> bool:
-    """Returns whether new pods have another image than the upgrade's revision was made for."""
-    known, base = entry(memory, memory.update_revision), current_base(seen)
-    return bool(known and known.artifact and base and base.is_other_image(known.base))

@@ -10,7 +10,6 @@ is written to the status, so that every pod gets the same one.
 
 import hashlib
 from dataclasses import replace
-from datetime import datetime
 
 from hotupgrade_api.artifact import OciScope, OciSource
 from hotupgrade_api.image_copy import image_digest
@@ -97,7 +96,7 @@ def resolve(
     else:
         found = Resolved(seen.memory.image) if is_known else _of_named(seen, spec, source)
     is_new = not is_known and release in (Release.NAMED, Release.NEW_IMAGE)
-    if is_new and isinstance(found, Resolved) and not (found.image.refused or found.cannot_start):
+    if is_new and isinstance(found, Resolved):
         digest = image_digest(found.image.image)
         return _with_obstacle(found, too_many_images(seen, spec, digest))
     return found
@@ -112,14 +111,13 @@ def after_inspection(seen: Observation, facts: ImageFacts, found: Resolved) -> R
     if seen.memory.image.ref != ref and facts.images.awaits_command:
         waits = pulling(seen, f"{ref} and reports its command")
         return replace(waits, comparisons=found.comparisons)
-    if found.image.refused or found.cannot_start:
-        return found
     why = Why(CauseId.COMMAND_CHANGED, process_change(facts, ref, found.image))
     return _with_obstacle(found, why)
 
 
 def _with_obstacle(found: Resolved, why: Why) -> Resolved:
-    return replace(found, image=why.written_to(found.image))
+    has_verdict = found.image.refused or found.cannot_start
+    return found if has_verdict else replace(found, image=why.written_to(found.image))
 
 
 def _rolled_out(
@@ -145,10 +143,11 @@ def _of_followed(
     if source.path and not source.path.startswith("/"):
         return _without_path(seen, source)
     known, is_edited = seen.memory.image, seen.workload.hold.rolls
+    is_known = is_resolved(source, known)
     if release is Release.NEW_IMAGE and own_rollout.has_failed(seen.memory, source.ref):
         why = Why.of_image(known) if known.ref == source.ref else NO_CAUSE
         return rolling.resolve(seen, spec, source, why or HAS_ROLLED)
-    is_new = release.holds_rollout and not is_resolved(source, known)
+    is_new = release.holds_rollout and not is_known
     if is_new or is_edited:
         expected = forecast(seen, spec, scope)
         can_go_back = expected.may_overlap or expected.can_roll_in_steps
@@ -158,12 +157,11 @@ def _of_followed(
             if can_go_back or spec.strategy.steps:
                 return rolling.resolve(seen, spec, source, expected.first_cause)
             return _left_to_workload(seen, source, expected.first_cause)
-    if is_resolved(source, known) and _is_rejected(seen, pinned_spec(spec, known)):
+    if is_known and _is_rejected(seen, pinned_spec(spec, known)):
         return Resolved(known)  # no obstacle may lead to a rolling update with this image
-    if release is Release.CAME_HOT and not is_resolved(source, known):
-        earlier = _of_stable_without_launcher(seen, source.ref)
-        if earlier is not None:
-            return Resolved(earlier)
+    is_lost = release is Release.CAME_HOT and not is_known
+    if is_lost and (earlier := _of_stable_without_launcher(seen, source.ref)):
+        return Resolved(earlier)
     return HOT_WAYS[scope].resolve(seen, release, spec, source)
 
 
@@ -208,9 +206,8 @@ def _of_named(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Res
         if NO_PERMISSION in why:
             why += "; install the chart with images.enabled: true"
         elif image_digest(ref):  # which the init container of a new pod needs
-            return rolling.resolve(
-                seen, spec, source, Why(CauseId.NO_COPY, f"{MAY_NOT_UPGRADE}: {why}")
-            )
+            obstacle = Why(CauseId.NO_COPY, f"{MAY_NOT_UPGRADE}: {why}")
+            return rolling.resolve(seen, spec, source, obstacle)
         else:
             why += "; name the image by its digest, so that a rolling update can bring it"
     elif done := next((each for each in found if each.passed), None):
@@ -224,23 +221,23 @@ def _of_named(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Res
     return replace(waits, check=check)
 
 
-def without_launcher(wanted: Wanted, now: datetime) -> Resolution | None:
+def without_launcher(wanted: Wanted) -> Resolution | None:
     """The launcher's file checks a named image, so that needs a new pod if none has a launcher.
     Returns None if the resolution stays as it is."""
     found = wanted.resolution
     check = found.check if isinstance(found, Pulling) and not wanted.follows_workload else None
     if check is None:
         return None
-    started = [pod for pod in wanted.pods if pod.runs and not pod.is_ending]
+    started = [pod for pod in wanted.staying_pods if pod.runs]
     if any(pod.injected for pod in started):
         return None
     why = "no pod has a launcher that could check it"
-    if missed_injection.is_successor_overdue(wanted, now):
+    if missed_injection.is_successor_overdue(wanted, wanted.now):
         deadline = wanted.spec.progress_deadline_seconds
         why += f", and no successor has started within {deadline} s: see `kubectl describe pods`"
     elif not started:
         return None
-    elif step := missed_injection.replacement_for_check(wanted, now):
+    elif step := missed_injection.replacement_for_check(wanted, wanted.now):
         return PullingInNewPod(f"a new pod will check the image {check.ref}; {step.text}", check)
     else:
         why += ": replace the pods (kubectl rollout restart)"
@@ -251,10 +248,8 @@ def _without_path(seen: Observation, source: OciSource) -> Pulling | Invalid:
     field = "spec.artifact.source.oci.path"
     if source.path:
         return Invalid(f"{field} is {source.path!r}: must be an absolute path in the image")
-    problem = (
-        f"{field} is not set, and the container's command does not name the program by an "
-        "absolute path"
-    )
+    why = "the container's command does not name the program by an absolute path"
+    problem = f"{field} is not set, and {why}"
     if seen.pods or (seen.spec.artifact and seen.spec.artifact.replaces):
         return Invalid(f"{problem}: must be the program's path in the image")
     # The change of the template that brings the pods may also bring the command.

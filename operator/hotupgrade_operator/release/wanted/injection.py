@@ -34,7 +34,7 @@ from hotupgrade_operator.release.model.actions import (
 )
 from hotupgrade_operator.release.model.image_source import follows_workload
 from hotupgrade_operator.release.model.observation import InjectionView, Observation, PodObservation
-from hotupgrade_operator.release.model.revisions import entry
+from hotupgrade_operator.release.model.revisions import from_history
 from hotupgrade_operator.release.model.wanted import Wanted
 
 PAUSES_SECONDS = (30.0, 60.0, 120.0, 300.0)  # between trials that fail
@@ -42,9 +42,8 @@ TRIAL_POLL_SECONDS = 0.5  # no watch reports that pod
 CONFIRM_SECONDS = 3.0  # until a problem is looked at again
 MAX_CHARACTERS = 600
 MOST_FIELDS = 3  # in a message
-CHANGES_APP = (
-    "the cluster would change the app in an injected pod"  # begins status.injection.refused
-)
+# The beginning of status.injection.refused.
+CHANGES_APP = "the cluster would change the app in an injected pod"
 PULL_REMEDY = (
     "check the chart's image.agent, and create the Secrets of its agent.imagePullSecrets in this "
     "namespace"
@@ -60,10 +59,9 @@ def why_misled(seen: Observation) -> str:
     if not seen.misread:
         return ""
     memory = seen.memory
-    known = (entry(memory, each) for each in (memory.stable_revision, memory.update_revision))
-    is_named = any(each and each.artifact and not each.image for each in known)
-    has_begun = memory.update_revision not in ("", memory.stable_revision)
-    is_named = is_named or (has_begun and not follows_workload(seen.spec.artifact))
+    revisions = (memory.stable_revision, memory.update_revision)
+    is_named = any(from_history(memory, each).is_named for each in revisions)
+    is_named = is_named or (memory.is_updating and not follows_workload(seen.spec.artifact))
     return "" if is_named or seen.workload.data_version else seen.misread
 
 

@@ -23,19 +23,13 @@ from hotupgrade_operator.release.delivery.checks.pod_checks import (
     no_restart,
 )
 from hotupgrade_operator.release.model.delivery import Delivery
-from hotupgrade_operator.release.model.observation import UNREAD, Observation, PodObservation
+from hotupgrade_operator.release.model.observation import Observation, PodObservation
 from hotupgrade_operator.release.model.origin import origin
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release
 from hotupgrade_operator.release.pods.health import WarmUp, health_of
 from hotupgrade_operator.release.pods.sources import holders
 from hotupgrade_operator.release.pods.standing import has_restart
-from hotupgrade_operator.release.wanted.drift import (
-    Drift,
-    find_drift,
-    lacks_stand_in,
-    other_mode,
-    runs_archive,
-)
+from hotupgrade_operator.release.wanted.drift import find_drift, incapable
 
 AGENT_START_SECONDS = 15.0
 TIMEOUT_SECONDS = 60.0  # without an answer; an update of the launcher or a busy node takes less
@@ -76,7 +70,7 @@ def assess(
                 outdated=drift.missing,
                 outdated_settings=drift.settings,
                 lacks=drift.missing or drift.for_handover or drift.settings,
-                incapable=_incapable(seen, pod, spec, drift) or no_init_run(pod, reruns),
+                incapable=incapable(seen, pod, spec, drift) or no_init_run(pod, reruns),
                 needs_no_launcher=missed_stay and not (pod.injected or pod.refused),
                 booted=pod.boot_revision if waits else "",
                 not_enlarged=pod.resize_refused or _late_resize(pod, now),
@@ -102,10 +96,10 @@ def for_restart(
         if has_restart(pod, revision):
             return replace(pod, restarted=had)
         is_able = pod.hot_capable and pod.responds
-        why = is_able and (obstacle or no_restart(pod, revision, kinds, others))
-        incapable = f"{NO_HOT_RESTART}: {why}" if why else pod.incapable
+        found = is_able and (obstacle or no_restart(pod, revision, kinds, others))
+        why = f"{NO_HOT_RESTART}: {found}" if found else pod.incapable
         in_place = pod.twin is not None and pod.twin.app.version.revision == program_of(revision)
-        return replace(pod, restarted=had, incapable=incapable, restarts_in_place=in_place)
+        return replace(pod, restarted=had, incapable=why, restarts_in_place=in_place)
 
     return tuple(map(assessed, pods))
 
@@ -119,19 +113,6 @@ def _first_image(pod: PodObservation, app: Container) -> str:
 def _without_launcher(pod: PodObservation) -> PodObservation:
     """A launcher in another container says nothing about the app."""
     return replace(pod, injected=False, agent=None, agent_error="", command_of_image=False)
-
-
-def _incapable(seen: Observation, pod: PodObservation, spec: HotUpgradeSpec, drift: Drift) -> str:
-    agent = pod.agent
-    if spec is UNREAD or not (agent and agent.hot_capable and agent.launcher):
-        return ""
-    app = seen.workload.app(spec.container)
-    return (
-        other_mode(agent, spec.handoff)
-        or runs_archive(agent, spec.artifact)
-        or ("" if seen.ends_as_begun else lacks_stand_in(pod.record, spec.artifact, app))
-        or drift.for_handover
-    )
 
 
 def _late_resize(pod: PodObservation, now: datetime) -> str:
@@ -199,5 +180,4 @@ def _is_blocked(seen: Observation, release: Release, pod: AssessedPod) -> bool:
     """A Deployment counts the pod of a lost node as unavailable. That keeps a held rollout from
     ending, and other pods from stopping. Only a rolling update removes it before its eviction."""
     goes_forward = release in (Release.NEW_IMAGE, Release.RESTART)
-    is_under_way = seen.memory.update_revision not in ("", seen.memory.stable_revision)
-    return is_under_way and (goes_forward or not pod.may_overlap)
+    return seen.memory.is_updating and (goes_forward or not pod.may_overlap)

@@ -11,7 +11,6 @@ of a reconcile. What it cannot put into the memory yet has a function of its own
 
 from collections import Counter
 from collections.abc import Callable
-from datetime import datetime
 
 from msgspec.structs import replace
 
@@ -39,16 +38,13 @@ from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 BEFORE_RESTORE = "before the restore, "
 
 
-def recovered(seen: Observation, find: Callable[[Observation], Wanted], now: datetime) -> Wanted:
+def recovered(seen: Observation, find: Callable[[Observation], Wanted]) -> Wanted:
     """Returns what `find` makes of the observation with its whole memory. That runs a second time
     only if the pods know the stable revision, which depends on how the first run assesses them."""
     wanted = find(seen.remembering(_from_workload(seen)))
-    if memory := _from_pods(wanted, now):
+    if memory := _from_pods(wanted):
         wanted = find(seen.remembering(memory))
-    if not wanted.is_accepted:
-        return wanted
-    wanted = wanted.remembering(_with_rejection(wanted, now))
-    return wanted.remembering(_with_attempt(wanted))
+    return _with_attempt(_with_rejection(wanted)) if wanted.is_accepted else wanted
 
 
 def lacks_rejection(wanted: Wanted) -> bool:
@@ -110,24 +106,23 @@ def _from_workload(seen: Observation) -> Memory:
     return replace(memory, touched=touched, history=[*memory.history, *added])
 
 
-def _with_rejection(wanted: Wanted, now: datetime) -> Memory:
+def _with_rejection(wanted: Wanted) -> Wanted:
     memory, target = wanted.memory, wanted.target
     is_new = wanted.is_image_of_hold(target) and entry(memory, target.revision) is None
     if not (is_new and lacks_rejection(DataVersions.of(wanted).wanted)):
-        return memory
+        return wanted
     earlier = wanted.seen.workload.hold.failure.partition(": ")[2].removeprefix(BEFORE_RESTORE)
-    time = format_time(now)
+    time = format_time(wanted.now)
     memory = history.tried(memory, target, time, wanted.spec.revision_history_limit)
     why = history.Rejection(target.revision, "", Reason.ABORTED, BEFORE_RESTORE + earlier)
-    return history.rejected(memory, why, wanted.generation, time)
+    return wanted.remembering(history.rejected(memory, why, wanted.generation, time))
 
 
-def _with_attempt(wanted: Wanted) -> Memory:
+def _with_attempt(wanted: Wanted) -> Wanted:
     """Counts on from the last attempt that an agent knows: agents refuse older commands."""
-    memory = wanted.memory
     commands = {pod.progress.id for pod in wanted.pods if pod.progress}
     attempt = max((attempt_of(command, wanted.seen.uid) or 0 for command in commands), default=0)
-    return memory if attempt <= memory.attempt else replace(memory, attempt=attempt)
+    return wanted.with_memory(attempt=attempt) if attempt > wanted.memory.attempt else wanted
 
 
 def _entry_of(config: BootConfig, record: DataVersion) -> HistoryEntry:
@@ -147,7 +142,7 @@ def _with_stable(memory: Memory, found: HistoryEntry) -> Memory:
     )
 
 
-def _from_pods(wanted: Wanted, now: datetime) -> Memory | None:
+def _from_pods(wanted: Wanted) -> Memory | None:
     """Takes the stable revision from the pods. It returns None if the status lacks none.
 
     Usually only its ID is known. Each pod can roll back to it from its own store, but no other pod
@@ -165,7 +160,7 @@ def _from_pods(wanted: Wanted, now: datetime) -> Memory | None:
         revision=pod.committed_revision,
         version=pod.agent.version if pod.agent else pod.version_annotation,
         image=pod.running_image,
-        time=format_time(now),
+        time=format_time(wanted.now),
     )
     if artifact := _whole_image_of(wanted, pod):
         found = replace(found, artifact=artifact, version=found.version or artifact.version)

@@ -82,7 +82,7 @@ def next_memory(seen: Observation, spec: HotUpgradeSpec, now: datetime) -> Memor
 def why_no_restart(seen: Observation, spec: HotUpgradeSpec, memory: Memory) -> str:
     """Says why no restart can begin. It is empty if one can."""
     revision = wanted_revision(spec.artifact, memory)
-    rejected, is_stable = _rejected(seen, revision), _is_stable_program(revision, memory)
+    rejected, is_stable = _rejected(seen, revision), memory.has_stable_program(revision)
     if rejected and rejected.reason in DECIDED and not is_stable:
         name = version_name(revision, "", memory)
         return f"version {name} was rolled back; `retry` it, or put the stable one into the spec"
@@ -131,7 +131,7 @@ def _has_only_newer_pods(seen: Observation, memory: Memory) -> bool:
         return False
     pods = [pod for pod in seen.pods if not pod.is_ending]
     are_new = bool(pods) and all(pod.ready and pod.restart >= memory.restart.number for pod in pods)
-    return are_new and _is_stable_program(memory.rejected_revision, memory)
+    return are_new and memory.has_stable_program(memory.rejected_revision)
 
 
 def _verb(seen: Observation) -> Verb | None:
@@ -169,7 +169,7 @@ def _after_hold(seen: Observation, program: str, restart: Restart) -> Restart:
 
 def _without_restart(memory: Memory, program: str, last: Restart) -> Restart:
     """Returns the program as it was before: with the restart that is stable, if it has one."""
-    if (number := restart_of(memory.stable_revision)) and _is_stable_program(program, memory):
+    if (number := restart_of(memory.stable_revision)) and memory.has_stable_program(program):
         return Restart(number=number, program=program, variables=last.variables)
     return Restart(number=last.number, variables=last.variables)
 
@@ -208,10 +208,6 @@ def _new_reports(seen: Observation, revision: str, now: datetime) -> list[Object
 def _rejected(seen: Observation, revision: str) -> HistoryEntry | None:
     memory = seen.memory
     return entry(memory, revision) if is_rejected(memory, revision, seen.generation) else None
-
-
-def _is_stable_program(revision: str, memory: Memory) -> bool:
-    return program_of(revision) == program_of(memory.stable_revision)
 
 
 def _listed(names: list[str]) -> str:

@@ -46,9 +46,7 @@ class ReportedWorld(World):
         wanted = self.wanted
         made = make_plan(wanted, self.now)
         self.write(
-            self.reporter.amend(
-                wanted, made, describe(settle(wanted, made, self.now), self.now), self.now
-            )
+            self.reporter.amend(wanted, made, describe(settle(wanted, made, self.now)), self.now)
         )
         self.reporter.written(wanted, self.seen.status)
         return made

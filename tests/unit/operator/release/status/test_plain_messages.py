@@ -1,7 +1,7 @@
 """Messages of a status that quote agents, servers or specs."""
 
 from hotupgrade_api.resource_status import Condition, FailedPod, HistoryEntry, HotUpgradeStatus
-from hotupgrade_operator.release.status.plain_messages import MAX_CHARACTERS, with_plain_messages
+from hotupgrade_operator.release.status.describe import MAX_CHARACTERS, with_plain_messages
 
 FORGED = "exit status 1\n\x1b[2Jaudit: shop/web-0: upgrade"
 SHOWN = r"exit status 1\n\x1b[2Jaudit: shop/web-0: upgrade"

@@ -22,7 +22,7 @@ from hotupgrade_operator.release.rollout.actions import start_upgrade
 from hotupgrade_operator.release.rollout.outcome.settle import settle
 from hotupgrade_operator.release.status.describe import describe
 from hotupgrade_operator.release.status.events import events
-from tests.worlds.world import BAD, GOOD, NOW, World, pod, spec, world
+from tests.worlds.world import BAD, GOOD, World, pod, spec, world
 
 STOPPING = LauncherStatus(sequence=2, mode=Mode.TRANSPARENT, stopping=True)
 
@@ -87,9 +87,8 @@ def test_status_does_not_change_with_time_alone() -> None:
     for found in w.seen.pods:
         w.put(msgspec.structs.replace(found, runs=False, agent=None))
     w.reconcile()
-    later = describe(
-        settle(w.wanted, make_plan(w.wanted, w.now), w.now), NOW + timedelta(minutes=1)
-    )
+    w.now += timedelta(minutes=1)
+    later = describe(settle(w.wanted, make_plan(w.wanted, w.now), w.now))
     assert later == w.seen.status
 
 

@@ -326,7 +326,7 @@ def test_unusable_liveness_probe_is_a_warning_even_if_health_is_set() -> None:
 def test_network_condition_becomes_a_finding(fact: NetworkCondition, level: str) -> None:
     w = world(GOOD)
     made = replace(make_plan(w.wanted, NOW), network=fact)
-    after = describe(settle(w.wanted, made, NOW), NOW)
+    after = describe(settle(w.wanted, made, NOW))
     assert [f.level for f in after.preflight if f.check == "NetworkPolicies"] == [level]
 
 

@@ -19,7 +19,7 @@ from hotupgrade_operator.objects.records.image_container import (
 )
 from hotupgrade_operator.release.model.image_source import name_with_digest, with_digest
 from hotupgrade_operator.release.model.observation import PodObservation
-from hotupgrade_operator.release.status.describe import MAX_FAILED_PODS
+from hotupgrade_operator.release.status.pod_reports import MAX_PODS
 from tests.worlds.examples import BAD, GOOD, template_of
 from tests.worlds.image_world import (
     TAG,
@@ -302,7 +302,7 @@ def test_image_that_fixes_an_app_that_crashes_is_checked_and_rolled_out(ref: str
     assert w.condition("Ready") == ("True", "Upgraded")
 
 
-@pytest.mark.parametrize("pods", [3, MAX_FAILED_PODS + 1])
+@pytest.mark.parametrize("pods", [3, MAX_PODS + 1])
 def test_pods_without_a_launcher_must_be_replaced_before_an_image_can_be_checked(pods: int) -> None:
     w = image_world(GOOD, pods)
     w.settle()

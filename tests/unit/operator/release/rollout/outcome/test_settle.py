@@ -20,7 +20,7 @@ def test_status_stores_the_settled_memory_unchanged(artifact):
     w = world(artifact)
     for _ in range(12):
         outcome = settle(w.wanted, make_plan(w.wanted, w.now), w.now)
-        stored = Memory.of(describe(outcome, w.now)).written_to(HotUpgradeStatus())
+        stored = Memory.of(describe(outcome)).written_to(HotUpgradeStatus())
         assert stored == outcome.wanted.memory.written_to(HotUpgradeStatus())
         w.reconcile()
         w.finish()

@@ -12,7 +12,7 @@ from hotupgrade_api.strategy import EarlyStart, Step, Strategy
 from hotupgrade_operator.controller.act.agent_commands import upgrade_command, weight_request
 from hotupgrade_operator.objects.workload_reader import read_spec
 from hotupgrade_operator.release.model.actions import Promote, SetWeight, StartUpgrade
-from hotupgrade_operator.release.status.shares import wait_left
+from hotupgrade_operator.release.status.waits import wait_left
 from hotupgrade_operator.release.wanted.validation import spec_problem
 from tests.worlds.stepwise import FOREVER, NEW, run, set_pods, weights
 from tests.worlds.world import BAD, GOOD, World, spec, world

@@ -26,7 +26,7 @@ from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.wanted import AssessedPod
 from hotupgrade_operator.release.pods.standing import Standing
 from hotupgrade_operator.release.rollout.pace.users import proven_ports
-from hotupgrade_operator.release.status.connections import cut_message
+from hotupgrade_operator.release.status.events import cut_message
 from tests.worlds.analysed_upgrade import ERRORS, FOREVER, INTERVAL, MEASURE, WINDOW, watched
 
 

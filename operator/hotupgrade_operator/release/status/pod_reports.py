@@ -1,0 +1,136 @@
+"""Reports on single pods: what is wrong with each, and how many connections its processes have."""
+
+from collections.abc import Iterator
+
+from msgspec.structs import replace
+
+from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.launcher_status import ProcessState
+from hotupgrade_api.pod_connections import PodConnections
+from hotupgrade_api.resource_status import FailedPod, HotUpgradeStatus
+from hotupgrade_api.source_status import SourceStatus
+from hotupgrade_operator.release.model.origin import is_other_release
+from hotupgrade_operator.release.model.revisions import from_history, version_name
+from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.release.pods.sources import holders
+from hotupgrade_operator.release.pods.standing import Standing, reported
+from hotupgrade_operator.release.rollout.plan import Plan
+
+MAX_PODS = 20  # in each list of the status
+MAX_COUNT = 2**31 - 1  # a pod's numbers are untrusted, and must fit into the status
+DEGRADED = (Standing.NOT_INJECTED, Standing.UNREACHABLE, Standing.FAILED)
+PROBLEMS = (*DEGRADED, Standing.NOT_CAPABLE, Standing.SUPERSEDED)
+
+
+def failed_pods(before: HotUpgradeStatus, plan: Plan, time: str) -> Iterator[FailedPod]:
+    """Yields the entries of status.failedPods. Each keeps its time while its reason stays."""
+    known = {(pod.name, pod.reason): pod.since for pod in before.failed_pods}
+    for pod, where in with_standing(plan, *PROBLEMS)[:MAX_PODS]:
+        failure = pod.progress.reason if where is Standing.FAILED and pod.progress else None
+        reason = failure.value if failure else reason_of(pod, where)
+        since = known.get((pod.name, reason)) or time
+        yield FailedPod(name=pod.name, reason=reason, message=problem_of(pod, where), since=since)
+
+
+def with_standing(plan: Plan, *standings: Standing) -> list[tuple[AssessedPod, Standing]]:
+    """Returns the pods with one of these standings, as the status reports them."""
+    found = ((pod, reported(pod, where)) for pod, where in plan.standings)
+    return [(pod, where) for pod, where in found if where in standings]
+
+
+def reason_of(pod: AssessedPod, where: Standing) -> str:
+    return FailureReason.PROCESS_EXITED.value if _has_crashed(pod, where) else where.value
+
+
+def problem_of(pod: AssessedPod, where: Standing) -> str:
+    if where is Standing.NOT_INJECTED:
+        return (
+            pod.outdated
+            or pod.refused
+            or "the pod has no launcher: it was created before the HotUpgrade, or while the "
+            "operator's webhook did not respond; replace the pod (kubectl rollout restart)"
+        )
+    if _has_crashed(pod, where):
+        return pod.start_problem
+    if pod.agent is None:
+        return pod.agent_error
+    if where is Standing.FAILED and pod.progress:
+        return pod.progress.message
+    return pod.agent.superseded or pod.reason
+
+
+def _has_crashed(pod: AssessedPod, where: Standing) -> bool:
+    """A launcher ends with its app. That it does not respond is then not the cause."""
+    has_run = pod.runs and bool(pod.start_problem) and not pod.lacks_image
+    return where is Standing.UNREACHABLE and has_run and pod.keeps_crashing
+
+
+def other_image(plan: Plan) -> str:
+    """Returns which pod has another image than the upgrade was made for; empty if none has."""
+    for pod, where in plan.standings:
+        if pod.agent and pod.agent.superseded:
+            return f"{pod.name}: {pod.agent.superseded}"
+        if pod.agent and where is Standing.SUPERSEDED:
+            text = f"{pod.name}: the upgrade was made for image {plan.target.base_image}"
+            return f"{text}, and the pod runs {pod.base_image}"
+    return ""
+
+
+def first_of(count: int, pod: AssessedPod, message: str) -> str:
+    """Returns the first pod's message, with the number of pods that have the same problem."""
+    return f"{count} pods, {pod.name}: {message}" if count > 1 else f"{pod.name}: {message}"
+
+
+def failed_sources(wanted: Wanted) -> Iterator[SourceStatus]:
+    """Yields the sources that new pods could not use, each with a message for a condition."""
+    for each in wanted.memory.sources:
+        if not each.generation:
+            name = version_name(each.revision, "", wanted.memory)
+            text = f"new pods cannot fetch {name} from its source: {each.pod}: {each.message}"
+            yield replace(each, message=text + _waiting_pods(wanted, each.revision))
+
+
+def _waiting_pods(wanted: Wanted, revision: str) -> str:
+    pods = [p for p in wanted.live_pods if p.boot_failure and p.awaited_revision == revision]
+    if not pods:
+        return ""
+    count = f"{len(pods)} pods wait" if len(pods) > 1 else "the pod waits"
+    waits = [pod.waiting.boot for pod in pods if pod.waiting and pod.waiting.boot]
+    if not waits:
+        return f"; {count}, and the operator has no connection there yet"
+    if any(holders(wanted.pods, each.needs) for each in waits):
+        return f"; {count} for the file from a running pod"
+    text = f"; {count}, and no running pod can pass on the file: restore it, or correct the URL"
+    made_for = from_history(wanted.memory, revision).base_image
+    if any(is_other_release(pod.first_image, made_for) for pod in pods):
+        text += "; to run the program of the new image, remove spec.artifact and delete the pod"
+    return text
+
+
+def connections(wanted: Wanted, revision: str) -> list[PodConnections]:
+    """Lists the pods whose last upgrade was to the revision, and that have something to report."""
+    found = filter(None, (_connections_of(pod, revision) for pod in wanted.pods))
+    return sorted(found, key=lambda e: (not e.cut, not e.probation, not e.old, e.pod))[:MAX_PODS]
+
+
+def _connections_of(pod: AssessedPod, revision: str) -> PodConnections | None:
+    progress, launcher = pod.upgrade_to(revision), pod.launcher
+    if not (progress and launcher and launcher.upgrade and launcher.upgrade.id == progress.id):
+        return None
+    by_number = {each.number: each for each in launcher.generations}
+    old, new = by_number.get(launcher.upgrade.replaces), by_number.get(launcher.upgrade.generation)
+    # Nothing counts the connections of a pod that runs only one process.
+    both = old is not None and old.state is not ProcessState.EXITED and progress.reason is None
+    entry = PodConnections(
+        pod=pod.name,
+        old=_bounded(old.connections) if both and old else 0,
+        new=_bounded(new.connections) if both and new else 0,
+        cut=_bounded(old.cut) if old else 0,
+        probation=pod.in_probation,
+        no_users=progress.no_users,
+    )
+    return None if entry == PodConnections(pod=pod.name) else entry
+
+
+def _bounded(count: int) -> int:
+    return min(max(count, 0), MAX_COUNT)
