@@ -4,6 +4,7 @@ from typing import Any
 
 import pytest
 
+from hotupgrade_operator.objects.kube.workload_kind import KIND_NAMES, ROLLING_KINDS
 from tools.chart import CHART, Object, objects
 
 pytestmark = pytest.mark.needs("Helm")
@@ -196,3 +197,11 @@ def test_further_kinds_of_policy_may_only_be_listed() -> None:
         "resources": ["servers"],
         "verbs": ["list"],
     } in rules
+
+
+def test_chart_and_operator_list_the_same_kinds_of_workloads(operators: list[Rule]) -> None:
+    watched = [r["resources"] for r in operators if "deployments" in r["resources"]]
+    assert [f"{kind.lower()}s" for kind in ROLLING_KINDS] in watched
+    policies = (each for each in objects() if each["kind"] == "ValidatingAdmissionPolicy")
+    read = (each["spec"].get("paramKind", {}) for each in policies)
+    assert {each["kind"] for each in read if each.get("apiVersion") == "apps/v1"} == {*KIND_NAMES}

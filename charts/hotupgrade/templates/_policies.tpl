@@ -100,7 +100,7 @@ $(NAME) after an even number of other $, as in objects/kube/env_expansion.py. `c
 {{- define "hotupgrade.ofAWorkload" -}}
 'hotupgrade.io/name' in variables.oldLabels &&
 oldObject.metadata.?ownerReferences.orValue([]).exists(owner, owner.apiVersion == 'apps/v1' && (
-  owner.kind in ['StatefulSet', 'DaemonSet'] ||
+  owner.kind in {{ include "hotupgrade.podOwners" . }} ||
   owner.kind == 'ReplicaSet' && 'pod-template-hash' in variables.oldLabels))
 {{- end }}
 

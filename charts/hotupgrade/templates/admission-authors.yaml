@@ -25,7 +25,11 @@ spec:
   - name: ref
     expression: variables.spec.workloadRef
   - name: plurals
-    expression: "{'Deployment': 'deployments', 'StatefulSet': 'statefulsets', 'DaemonSet': 'daemonsets'}"
+    {{- $plurals := list }}
+    {{- range include "hotupgrade.workloads" . | fromYamlArray }}
+    {{- $plurals = append $plurals (printf "'%s': '%s'" .kind .resource) }}
+    {{- end }}
+    expression: {{ join ", " $plurals | printf "{%s}" | quote }}
   # Whether the operator may start a rolling update. It supports no other kinds.
   - name: rolls
     expression: >-

@@ -51,7 +51,7 @@ spec:
       {{- if .Values.images.follow }} ||
       variables.deletes && 'hotupgrade.io/name' in variables.metadata.?labels.orValue({}) &&
       variables.metadata.?ownerReferences.orValue([]).exists(owner,
-        owner.apiVersion == 'apps/v1' && (owner.kind in ['StatefulSet', 'DaemonSet'] ||
+        owner.apiVersion == 'apps/v1' && (owner.kind in {{ include "hotupgrade.podOwners" . }} ||
           owner.kind == 'ReplicaSet' && 'pod-template-hash' in variables.metadata.labels))
       {{- end }}
     message: the operator may create and delete only pods that inspect an image for a HotUpgrade

@@ -76,7 +76,8 @@ spec:
   - expression: >-
       variables.changed.size() == 0 ||
       {{- include "hotupgrade.ofAWorkload" . | nindent 6 }}
-    message: the operator may change images only in pods of a Deployment, StatefulSet or DaemonSet with a HotUpgrade
+    {{- $kinds := include "hotupgrade.kinds" . | splitList ", " }}
+    message: the operator may change images only in pods of a {{ initial $kinds | join ", " }} or {{ last $kinds }} with a HotUpgrade
 {{- else }}
   validations:
   - expression: object.spec == oldObject.spec
@@ -146,7 +147,7 @@ spec:
     - apiGroups: [apps]
       apiVersions: [v1]
       operations: [UPDATE]
-      resources: [deployments, statefulsets, daemonsets, "*/scale", "*/status"]
+      resources: [{{ include "hotupgrade.resources" . }}, "*/scale", "*/status"]
       scope: Namespaced
   matchConditions:
   - name: by-the-operator

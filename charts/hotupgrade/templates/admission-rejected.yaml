@@ -1,5 +1,9 @@
 {{- if .Values.images.follow }}
-{{- range $kind, $controller := dict "Deployment" "deployment" "StatefulSet" "statefulset" "DaemonSet" "daemon-set" }}
+{{- $controllers := dict }}
+{{- range include "hotupgrade.workloads" . | fromYamlArray }}
+{{- $_ := set $controllers .kind .controller }}
+{{- end }}
+{{- range $kind, $controller := $controllers }}
 {{- $policy := printf "%s-rejected" (lower $kind) }}
 ---
 # After a rollback, the webhook gives new pods the good image. It fails open, and a pod with the rejected

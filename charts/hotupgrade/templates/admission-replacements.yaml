@@ -2,7 +2,7 @@
 # The operator may replace pods only while their workload's rollout is held, which takes a user's change of its template:
 # it scales the ReplicaSets of a Deployment, and deletes pods. It may also delete a pod whose agent or launcher
 # cannot start, so that the next one is created without them, and a Deployment's pod that has no agent.
-{{- range $kind := list "Deployment" "StatefulSet" "DaemonSet" }}
+{{- range $kind := include "hotupgrade.kinds" . | splitList ", " }}
 {{- $policy := printf "replace-%s" (lower $kind) }}
 {{- $scales := eq $kind "Deployment" }}
 ---

@@ -21,7 +21,7 @@ spec:
     - apiGroups: [apps]
       apiVersions: [v1]
       operations: [UPDATE]
-      resources: [deployments/status, statefulsets/status, daemonsets/status]
+      resources: [{{ include "hotupgrade.statusResources" . }}]
       scope: Namespaced
   matchConditions:
   - name: an-upgrade-has-begun

@@ -1,5 +1,5 @@
 {{- if and .Values.images.follow .Values.images.versionLabels }}
-{{- range $kind := list "Deployment" "StatefulSet" "DaemonSet" }}
+{{- range $kind := include "hotupgrade.kinds" . | splitList ", " }}
 {{- $policy := printf "%s-labels" (lower $kind) }}
 ---
 # A label such as `version` may be all that tells two workloads apart. So the operator may give a

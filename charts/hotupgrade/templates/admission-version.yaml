@@ -1,4 +1,4 @@
-{{- range $kind := list "Deployment" "ReplicaSet" "StatefulSet" "DaemonSet" }}
+{{- range $kind := include "hotupgrade.allKinds" . | splitList ", " }}
 {{- $policy := printf "%s-version" (lower $kind) }}
 ---
 # Only the webhook gives a named version to a new pod, and it fails open. Such a pod would start the older

@@ -2,7 +2,7 @@
 # policy that reads a built-in kind is deleted, the API server stops watching that kind until it restarts
 # (Kubernetes issue 130887). After a reinstall, the other policies would then miss every newer workload,
 # and a rejected image could reach the data. On a managed cluster, a user cannot restart the API server.
-{{- range $kind := list "Deployment" "ReplicaSet" "StatefulSet" "DaemonSet" }}
+{{- range $kind := include "hotupgrade.allKinds" . | splitList ", " }}
 {{- /* Helm refuses an object that a release with another name or namespace has left. */}}
 {{- $name := printf "hotupgrade-watch-%s.%s.%s" (lower $kind) $.Release.Name $.Release.Namespace }}
 ---

@@ -1,5 +1,5 @@
 {{- if .Values.images.whole }}
-{{- range $kind := list "Deployment" "StatefulSet" "DaemonSet" }}
+{{- range $kind := include "hotupgrade.kinds" . | splitList ", " }}
 {{- $policy := printf "%s-images" (lower $kind) }}
 ---
 # The operator may give a running pod only an image that the pod or its {{ $kind }} names. A policy

@@ -64,11 +64,11 @@
   verbs:
   - create  # reports what happened to a HotUpgrade or a pod
 - apiGroups: [apps]
-  resources: [deployments, statefulsets, daemonsets, replicasets]
+  resources: [{{ include "hotupgrade.resources" . }}, replicasets]
   verbs:
   - get  # whether spec.workloadRef exists, and the state of its rollout
 - apiGroups: [apps]
-  resources: [deployments, statefulsets, daemonsets]
+  resources: [{{ include "hotupgrade.resources" . }}]
   verbs:
   - list  # starts the watch
   - watch  # a change starts a reconcile; so workloads are read again only then

@@ -10,7 +10,7 @@ metadata:
 webhooks:
 {{- if .Values.images.follow }}
 {{- $controllers := list "system:kube-controller-manager" }}
-{{- range list "deployment" "statefulset" "daemon-set" }}
+{{- range include "hotupgrade.ofWorkloads" "controller" | splitList ", " }}
 {{- $controllers = append $controllers (printf "system:serviceaccount:kube-system:%s-controller" .) }}
 {{- end }}
 # Keeps the controller of a held workload from replacing pods. It comes before the injection,
@@ -32,7 +32,7 @@ webhooks:
   - apiGroups: [apps]
     apiVersions: [v1]
     operations: [CREATE, UPDATE]
-    resources: [replicasets, deployments/status, statefulsets/status, daemonsets/status]
+    resources: [replicasets, {{ include "hotupgrade.statusResources" . }}]
     scope: Namespaced
   {{- if .Values.namespaces }}
   namespaceSelector: {{ include "hotupgrade.namespaceSelector" . }}
@@ -79,7 +79,7 @@ webhooks:
   - name: a-running-pod-of-a-set
     expression: >-
       !has(oldObject.metadata.deletionTimestamp) &&
-      oldObject.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind in ['StatefulSet', 'DaemonSet'])
+      oldObject.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind in {{ include "hotupgrade.podOwners" . }})
   failurePolicy: Ignore
   matchPolicy: Equivalent
   sideEffects: None
@@ -131,7 +131,7 @@ webhooks:
   - apiGroups: [apps]
     apiVersions: [v1]
     operations: [CREATE]
-    resources: [deployments, statefulsets, daemonsets]
+    resources: [{{ include "hotupgrade.resources" . }}]
     scope: Namespaced
   {{- if .Values.namespaces }}
   namespaceSelector: {{ include "hotupgrade.namespaceSelector" . }}
@@ -250,7 +250,7 @@ webhooks:
   - apiGroups: [apps]
     apiVersions: [v1]
     operations: [UPDATE]
-    resources: [deployments, statefulsets, daemonsets]
+    resources: [{{ include "hotupgrade.resources" . }}]
     scope: Namespaced
   {{- if .Values.namespaces }}
   namespaceSelector: {{ include "hotupgrade.namespaceSelector" . }}
@@ -280,7 +280,7 @@ webhooks:
   - apiGroups: [apps]
     apiVersions: [v1]
     operations: [UPDATE]
-    resources: [deployments, statefulsets, daemonsets]
+    resources: [{{ include "hotupgrade.resources" . }}]
     scope: Namespaced
   {{- if .Values.namespaces }}
   namespaceSelector: {{ include "hotupgrade.namespaceSelector" . }}

@@ -121,7 +121,8 @@ def show(console: Console, errors: Console, result: Scan, *, as_json: bool, verb
         for line in (*(_details(result.workloads) if verbose else ()), *_summary(result, verbose)):
             show_whole_line(console, line)
     elif not result.errors:
-        show_line(console, "Found no Deployment, StatefulSet or DaemonSet.")
+        *others, last = objects.ROLLING_KINDS
+        show_line(console, f"Found no {', '.join(others)} or {last}.")
         for line in _not_checked(result):
             show_whole_line(console, line)
     for each in result.errors:

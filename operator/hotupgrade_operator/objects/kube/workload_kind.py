@@ -1,7 +1,7 @@
 """Lists the kinds of workloads, each as the properties of its controller.
 
 Decisions ask for a property, and never compare a kind's name. So the code of a further kind is its
-row in KINDS. The chart must also name it in its roles, webhooks and policies.
+row in KINDS. The chart has such a row too, in _workloads.tpl.
 """
 
 from dataclasses import dataclass
