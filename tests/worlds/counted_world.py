@@ -13,7 +13,7 @@ from hotupgrade_api.request_counts import Counts, CountsRequest, NoCounts, Reque
 from hotupgrade_operator.clients.agents.client import AgentUnreachable
 from hotupgrade_operator.features.analysis.request_plan import survey_of
 from hotupgrade_operator.features.analysis.request_watcher import RequestWatcher
-from hotupgrade_operator.release.rollout.pace.pod_counts import AFTER_FLIP
+from hotupgrade_operator.release.rollout.pace.step_share import AFTER_FLIP
 from hotupgrade_operator.release.wanted.spec.app_metrics import metrics_search
 from tests.simulation.loop import SimulatedLoop
 

@@ -53,9 +53,9 @@ class World(SimulatedAgents, SimulatedWorkload):
     def decide(self) -> plan.Plan:
         """Makes a plan and writes the status, like an operator that ends before it acts."""
         wanted = self.planned = self.wanted
-        made = make_plan(wanted, self.now, self.views)
+        made = make_plan(wanted, self.views)
         made = with_held_autoscalers(wanted, self.views.autoscalers, made)
-        self.write(describe(settle(wanted, made, self.now)))
+        self.write(describe(settle(wanted, made)))
         return made
 
     def reconcile(self) -> plan.Plan:

@@ -65,9 +65,8 @@ class IdleTracker:
         reconciles = self._idle[key].reconciles + 1 if key in self._idle else 1
         seconds = full_reconcile_seconds(wanted, plan, len(self._idle))
         until = now + seconds * random.uniform(0.8, 1.2)  # noqa: S311  (no secret)
-        retries = (
-            plan.overdue or plan.memory.sources or plan.count(Standing.WAITING, Standing.FAILED)
-        )
+        has_open_pods = plan.standings.has(Standing.WAITING, Standing.FAILED)
+        retries = plan.overdue or plan.memory.sources or has_open_pods
         idle = not retries and all(_is_idle(pod) for pod in wanted.pods)
         self._idle[key] = _Idle(reconciles, wanted.seen, views, plan.network, idle, until)
 
@@ -90,9 +89,9 @@ class IdleTracker:
             return False
         observed, now = await self._observer.observe_agents(idle.seen), clock.now()
         wanted = find_wanted(observed, now)
-        plan = replace(make_plan(wanted, now, idle.views), network=idle.network)
+        plan = replace(make_plan(wanted, idle.views), network=idle.network)
         plan = with_held_autoscalers(wanted, idle.views.autoscalers, plan)
-        return nothing_to_do(wanted, plan, describe(settle(wanted, plan, now)), now)
+        return nothing_to_do(wanted, plan, describe(settle(wanted, plan)), now)
 
 
 def _is_idle(pod: PodObservation) -> bool:

@@ -127,9 +127,9 @@ class Reconciler:
             return await self._report_second(observed, version, now)
         # 2. Decide.
         wanted = await self._find_wanted(observed, now)
-        plan = await self._network.prepare(wanted, make_plan(wanted, now, views))
+        plan = await self._network.prepare(wanted, make_plan(wanted, views))
         plan = with_held_autoscalers(wanted, views.autoscalers, plan)
-        outcome = settle(wanted, plan, now)
+        outcome = settle(wanted, plan)
         wanted = outcome.wanted
         # 3. Describe.
         status = self._reporter.amend(wanted, plan, describe(outcome), now)

@@ -4,7 +4,6 @@ The reconciler then lets NetworkPolicies and autoscalers change the plan, in thi
 """
 
 from dataclasses import dataclass
-from datetime import datetime
 
 from hotupgrade_api.analysis_status import NO_ERRORS, ErrorsStatus
 from hotupgrade_operator.features.analysis import request_plan
@@ -31,9 +30,9 @@ class Views:
 NO_VIEWS = Views()
 
 
-def make_plan(wanted: Wanted, now: datetime, views: Views = NO_VIEWS) -> plan.Plan:
-    wanted, request = plan.begin(wanted, now)
+def make_plan(wanted: Wanted, views: Views = NO_VIEWS) -> plan.Plan:
+    wanted, request = plan.begin(wanted)
     standings = find_standings(wanted, wanted.target)
-    wanted = wanted.remembering(record(wanted, standings, views.measurements, now))
+    wanted = wanted.remembering(record(wanted, standings, views.measurements, wanted.now))
     wanted = wanted.remembering(request_plan.record(wanted, views.errors))
-    return with_route_patches(wanted, views.routes, plan.make(wanted, request, standings, now))
+    return with_route_patches(wanted, views.routes, plan.make(wanted, request, standings))

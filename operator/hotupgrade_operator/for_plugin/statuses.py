@@ -56,4 +56,4 @@ def why_refused(  # noqa: PLR0913
     wanted = Wanted(
         seen, now, release, resolved, seen.memory, target, found, decided, decided, scope=scope
     )
-    return handle(wanted, now)[1].refused
+    return handle(wanted)[1].refused

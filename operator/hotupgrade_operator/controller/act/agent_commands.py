@@ -36,7 +36,7 @@ from hotupgrade_operator.release.model.memory_headroom import mebibytes
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout.pace.turns import turn_seconds
-from hotupgrade_operator.release.rollout.pace.waves import others_have_answered
+from hotupgrade_operator.release.rollout.pace.users import others_have_answered
 from hotupgrade_operator.release.wanted.spec.app_metrics import metrics_search
 
 

@@ -24,8 +24,11 @@ from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.pods.standing import SERVING, Standing, Standings
 from hotupgrade_operator.release.rollout.decision import Goal
-from hotupgrade_operator.release.rollout.pace import route_state
-from hotupgrade_operator.release.rollout.pace.pod_counts import has_flipped, weight_of
+from hotupgrade_operator.release.rollout.pace.step_share import (
+    canary_weight,
+    has_flipped,
+    route_has_weight,
+)
 from hotupgrade_operator.release.rollout.plan import Plan
 
 UNPROVEN = Evaluation(
@@ -98,7 +101,7 @@ def measured(
     new, old = [], []
     for pod, standing in sorted(standings, key=lambda each: each[0].name):
         serves = has_flipped(pod, standing)
-        weight = weight_of(pod) if standing is Standing.PROCESS_HELD else 100 if serves else 0
+        weight = pod.weight if standing is Standing.PROCESS_HELD else 100 if serves else 0
         if serves:
             new.append(WebhookPod(name=pod.name, ip=pod.ip, weight=weight))
         # Both processes of a pod may serve. Only a label of the program itself tells them apart.
@@ -117,7 +120,7 @@ def _at_weights(
     spec: HotUpgradeSpec, measurement: metric_status.Measurement, standings: Standings
 ) -> metric_status.Measurement:
     held = (pod for pod, standing in standings if standing is Standing.PROCESS_HELD)
-    ports = [pod.agent.metrics_ports for pod in held if pod.agent and 0 < weight_of(pod) < 100]
+    ports = [pod.agent.metrics_ports for pod in held if pod.agent and 0 < pod.weight < 100]
     metrics = spec.analysis.metrics if spec.analysis else ()
     query = next((each.query for each in metrics if each.name == measurement.metric), "")
     evaluation = app_counters.at_a_weight(query, ports, measurement.evaluation)
@@ -130,8 +133,8 @@ def _awaits_route(wanted: Wanted) -> bool:
     steps = wanted.spec.strategy.steps[wanted.memory.current_step_index :]
     if wanted.spec.traffic_routing is None or not (steps and steps[0].set_weight):
         return False
-    weight = route_state.canary_weight(wanted.seen)
-    return not (weight and route_state.has_weight(wanted.seen, weight))
+    weight = canary_weight(wanted.seen)
+    return not (weight and route_has_weight(wanted.seen, weight))
 
 
 def _must_wait(standings: Standings) -> bool:
@@ -175,7 +178,7 @@ def _sample(
     return replace(
         sample,
         clock=pod.agent.clock,
-        weight=weight_of(pod),
+        weight=pod.weight,
         new=alive.get(launcher.upgrade.generation),
         old=alive.get(launcher.upgrade.replaces),
     )

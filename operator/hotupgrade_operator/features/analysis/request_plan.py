@@ -24,7 +24,7 @@ from hotupgrade_operator.release.model.revisions import entry, version_name
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
 from hotupgrade_operator.release.pods.standing import Standing
 from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, Goal
-from hotupgrade_operator.release.rollout.pace.pod_counts import has_flipped
+from hotupgrade_operator.release.rollout.pace.step_share import has_flipped
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.status.failure import command
 

@@ -17,8 +17,8 @@ from hotupgrade_operator.release.model.actions import MoveTraffic
 from hotupgrade_operator.release.model.features import CANARY, STABLE, UNBOUND, DesiredTraffic
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
 from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout.actions.tracks import pods_of
 from hotupgrade_operator.release.rollout.decision import Goal
-from hotupgrade_operator.release.rollout.pace.route_state import pods_of
 from hotupgrade_operator.release.rollout.plan import Plan
 
 

@@ -62,6 +62,10 @@ class Standings(tuple[tuple[AssessedPod, Standing], ...]):
     def where(self, applies: Callable[[AssessedPod], object]) -> "Standings":
         return Standings(each for each in self if applies(each[0]))
 
+    def upgrades(self, *kinds: Standing) -> list[tuple[AssessedPod, Progress]]:
+        """Returns these pods with their last upgrade, if they have one."""
+        return [(pod, pod.progress) for pod in self.at(*kinds) if pod.progress]
+
     def number(self, *kinds: Standing) -> int:
         return sum(map(self._kinds.count, kinds))
 

@@ -1,16 +1,15 @@
-"""Decides what a reconcile does: Wanted -> Plan -> Outcome. No IO: time is an argument.
+"""Decides what a reconcile does: Wanted -> Plan -> Outcome.
 
 Start with plan.py. Its phases, in order:
 
     1 catch_up.py                 what the memory has missed
     2 requests.py                 promote, pause, resume, abort, retry, restart, undo
     3 features/plan.py            where each pod stands, and the measurements
-    4 decision.py                 upgrade, wait or roll back (rejection.py)
-    5 decision.py                 the current step (the package `pace`), and any new pods
-    6 actions/action_list.py      commands, labels, what `delivery` adds, and the end of the hold
-    7 plan.py                     which version may have touched the data: delivery/data
-    8 actions/data_annotation.py  whether the version is stable, and what the workload stores first
-    9 actions/action_stages.py    the order in which the actions run, and the short-lived pods
+    4 decision.py                 upgrade, wait or roll back (rejection.py), and the step (`pace`)
+    5 actions/action_list.py      commands, labels, what `delivery` adds, and the end of the hold
+    6 plan.py                     which version may have touched the data: delivery/data
+    7 actions/data_annotation.py  whether the version is stable, and what the workload stores first
+    8 actions/action_stages.py    the order in which the actions run, and the short-lived pods
 
 The package `outcome` then makes the next memory, and says whether all is done.
 """

@@ -2,10 +2,6 @@
 Otherwise the plan would repeat a command, or go back to a version that is no longer stable.
 """
 
-from datetime import datetime
-
-from msgspec.structs import replace
-
 from hotupgrade_api.resource_status import Rollout
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.release.delivery.data.data_versions import DataVersions
@@ -15,74 +11,61 @@ from hotupgrade_operator.release.delivery.replace.rolling_in_steps import unprov
 from hotupgrade_operator.release.model import history
 from hotupgrade_operator.release.model.condition import DECIDED
 from hotupgrade_operator.release.model.memory import Memory
-from hotupgrade_operator.release.model.revisions import entry, last_accepted
+from hotupgrade_operator.release.model.revisions import last_accepted, last_rejected
 from hotupgrade_operator.release.model.wanted import Wanted
-from hotupgrade_operator.release.pods.agent_activity import is_failed
 from hotupgrade_operator.release.pods.stability import is_stable
 from hotupgrade_operator.release.pods.standing import Standing, find_standings, lacked_resources
 
 
-def caught_up(wanted: Wanted, now: datetime) -> Wanted:
+def caught_up(wanted: Wanted) -> Wanted:
     wanted = DataVersions.of(wanted).wanted
     if not wanted.is_accepted:
         return wanted
-    wanted = wanted.remembering(_forget_other_image(wanted))
-    wanted = wanted.remembering(resumed(wanted, now))
-    wanted = wanted.remembering(_complete_previous_upgrade(wanted, now))
+    if _rejection_has_ended(wanted):
+        wanted = wanted.remembering(history.without_rejection(wanted.memory))
+    wanted = wanted.remembering(resumed(wanted, wanted.now))
+    wanted = wanted.remembering(_complete_previous_upgrade(wanted))
     if wanted.seen.generation != wanted.memory.accepted_generation:
-        wanted = wanted.remembering(_retry_after_edit(wanted))
-    return wanted.remembering(with_failed_revision(wanted, now))
+        wanted = _retry_after_edit(wanted)
+    return wanted.remembering(with_failed_revision(wanted, wanted.now))
 
 
-def _complete_previous_upgrade(wanted: Wanted, now: datetime) -> Memory:
+def _complete_previous_upgrade(wanted: Wanted) -> Memory:
     """The spec may change at the moment when the last pod gets the revision before: that one is
     stable now."""
-    memory = wanted.memory
-    previous = last_accepted(memory)
-    if previous.revision in (
-        wanted.target.revision,
-        memory.stable_revision,
-        memory.rejected_revision,
-    ):
+    memory, previous = wanted.memory, last_accepted(wanted.memory)
+    decided = (wanted.target.revision, memory.stable_revision, memory.rejected_revision)
+    if previous.revision in decided or unproven(wanted):
         return memory
-    if unproven(wanted) or not is_stable(wanted, find_standings(wanted, previous)):
+    if not is_stable(wanted, find_standings(wanted, previous)):
         return memory
     limit = wanted.spec.revision_history_limit
-    return history.became_stable(memory, previous, format_time(now), limit)
+    return history.became_stable(memory, previous, format_time(wanted.now), limit)
 
 
-def _forget_other_image(wanted: Wanted) -> Memory:
+def _rejection_has_ended(wanted: Wanted) -> bool:
     """Another image in a followed workload is like an edit of the spec: if the one that was rolled
-    back comes again, it is tried again."""
-    memory = wanted.memory
+    back comes again, it is tried again. If a user has ended the hold, pods run that one."""
+    memory, known = wanted.memory, last_rejected(wanted.memory)
     if not wanted.follows_workload or memory.rejected_revision in ("", wanted.target.revision):
-        return memory
-    known = entry(memory, memory.rejected_revision)
+        return False
     images = {container.image for container in wanted.seen.workload.containers}
     was_halted = memory.touched.revision == memory.rejected_revision  # an edit may be its fix
     if not (known and known.image in images) or wanted.release.holds_rollout or was_halted:
-        return history.without_rejection(memory)
+        return True
     # A pod has failed while the end of the hold was on its way, as from a former leader. The
     # rolling update counts. Otherwise its success would be reported as a rollback forever.
-    if memory.rejection_follows_end_of_hold and known.reason not in DECIDED:
-        return history.without_rejection(memory)
-    return memory  # a user ended the hold: pods run the rejected image
+    return memory.rejection_follows_end_of_hold and known.reason not in DECIDED
 
 
-def _retry_after_edit(wanted: Wanted) -> Memory:
+def _retry_after_edit(wanted: Wanted) -> Wanted:
     """An edit of the spec may fix what stopped the upgrade, so what failed is tried once more."""
-    memory = wanted.memory
+    memory, standings = wanted.memory, find_standings(wanted, wanted.target)
     if wanted.seen.workload.token != memory.rollout.token:
-        memory = replace(memory, rollout=Rollout())
-    if memory.fallback_revision:
-        return memory
-    with_failure = tuple(pod for pod in wanted.pods if pod.agent and is_failed(pod.agent))
-    failed = {
-        pod.uid
-        for pod, standing in find_standings(wanted.remembering(memory), wanted.target, with_failure)
-        if standing is Standing.FAILED or (standing is Standing.WAITING and lacked_resources(pod))
-    }
-    if not failed:
-        return memory
+        wanted = wanted.with_memory(rollout=Rollout())
+    short = filter(lacked_resources, standings.at(Standing.WAITING))
+    failed = {pod.uid for pod in (*standings.at(Standing.FAILED), *short)}
+    if memory.fallback_revision or not failed:
+        return wanted
     in_flight = [uid for uid in memory.in_flight if uid not in failed]
-    return replace(memory, attempt=memory.attempt + 1, in_flight=in_flight)
+    return wanted.with_memory(attempt=memory.attempt + 1, in_flight=in_flight)

@@ -4,8 +4,6 @@ One failed pod is enough to keep a bad version from the others. But a failure th
 not have must not reject a good version.
 """
 
-from datetime import datetime
-
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.analysis_status import MetricPhase
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
@@ -25,24 +23,24 @@ from hotupgrade_operator.release.pods.standing import (
     fetch_failed,
     found_other_libraries,
 )
-from hotupgrade_operator.release.rollout.pace.pod_counts import flipped
-from hotupgrade_operator.release.rollout.pace.waves import first_wave_left
+from hotupgrade_operator.release.rollout.pace import steps
+from hotupgrade_operator.release.rollout.pace.step_share import flipped
 
 TURNED_UNREADY = "the pod turned unready after the new process got its users"
 
 
-def find_rejection(wanted: Wanted, standings: Standings, now: datetime) -> Rejection | None:
+def find_rejection(wanted: Wanted, standings: Standings) -> Rejection | None:
     """Looks for a failed pod first, then at the analysis, and then at the deadline."""
     revision = wanted.target.revision
     judged = standings.where(lambda pod: not pod.is_outgoing)  # they lack an edit
     for pod, standing in judged:
-        if failure := _failure_in_pod(wanted, pod, standing, now):
+        if failure := _failure_in_pod(wanted, pod, standing):
             return Rejection(revision, pod.name, *failure)
     if unready := turned_unready(judged, revision):
         # Where no pod goes back, there is no hurry. One restart of the container after the commit
         # is no verdict either, because the node or a person may have caused it.
         is_first_restart = unready.restarts <= 1 and unready.has_restarted_since_upgrade
-        is_recent = seconds_since(unready.unready_since, now) < failed_start.PATIENCE_SECONDS
+        is_recent = seconds_since(unready.unready_since, wanted.now) < failed_start.PATIENCE_SECONDS
         if not (is_recent and (wanted.delivery.keeps_data or is_first_restart)):
             reason = FailureReason.PROBE_FAILED.value
             return Rejection(revision, unready.name, reason, TURNED_UNREADY)
@@ -50,22 +48,21 @@ def find_rejection(wanted: Wanted, standings: Standings, now: datetime) -> Rejec
     if analysis.phase is MetricPhase.FAILED:
         return Rejection(revision, "", Reason.ANALYSIS_FAILED, analysis.message)
     stuck = _ends_at_deadline(wanted, standings)
-    if stuck and is_overdue(wanted, standings, now):
+    if stuck and is_overdue(wanted, standings):
         message = f"the {stuck} made no progress for {wanted.spec.progress_deadline_seconds} s"
         message += crash_of(wanted, wanted.target)
         return Rejection(revision, "", Reason.PROGRESS_DEADLINE_EXCEEDED, message)
     return None
 
 
-def _failure_in_pod(
-    wanted: Wanted, pod: AssessedPod, standing: Standing, now: datetime
-) -> tuple[str, str] | None:
+def _failure_in_pod(wanted: Wanted, pod: AssessedPod, standing: Standing) -> tuple[str, str] | None:
     """Returns a reason and a message if the version is to blame, and not the pod."""
-    memory = wanted.memory
-    if memory.touched.revision and (why := failed_start.lasting_problem(wanted, pod, now)):
+    if wanted.memory.touched.revision and (
+        why := failed_start.lasting_problem(wanted, pod, wanted.now)
+    ):
         return FailureReason.PROCESS_EXITED.value, why
     if standing is Standing.RUNNING:
-        failures = filter(None, (way.failure(wanted, pod, now) for way in HOT_WAYS.values()))
+        failures = filter(None, (way.failure(wanted, pod, wanted.now) for way in HOT_WAYS.values()))
         return next(((reason.value, message) for reason, message in failures), None)
     last = pod.progress
     if standing is not Standing.FAILED or last is None:
@@ -95,49 +92,37 @@ def crash_of(wanted: Wanted, target: Target, *, names_log: bool = False) -> str:
     return ""
 
 
-def is_overdue(wanted: Wanted, standings: Standings, now: datetime, rollback: bool = False) -> bool:
+def is_overdue(wanted: Wanted, standings: Standings, *, rollback: bool = False) -> bool:
     """Returns whether progressDeadlineSeconds have passed without progress. A pause, an analysis,
     the window and a probation do not count, except in a rollback."""
-    memory = wanted.memory
+    memory, spec = wanted.memory, wanted.spec
     # Pods may have moved while no operator ran, and an edit of the spec may be the solution.
     if flipped(standings) != memory.updated_pods or wanted.generation != memory.accepted_generation:
         return False
-    step = wanted.step
-    waits = step is not None and bool(step.pause or step.analysis)
-    waits = waits or first_wave_left(wanted, now) > 0
-    waits = waits or any(pod.in_probation for pod, _ in standings)
+    waits = steps.step_waits(wanted) or steps.first_wave_left(wanted) > 0
+    in_probation = any(pod.in_probation for pod in wanted.pods)
     is_down = not (wanted.delivery.may_overlap or all(pod.ready for pod in wanted.pods))
     in_window = memory.window_started_at and not (is_down or none_is_ready(standings))
-    if not memory.progressed_at or (not rollback and (waits or in_window)):
+    if not memory.progressed_at or (not rollback and (waits or in_probation or in_window)):
         return False
     # An upgrade with a twin waits for two drains: of the twin's last process, and of the old one.
-    moving = (pod for pod, standing in standings if pod.twin and standing is Standing.RUNNING)
-    drains = 2 * max((p.termination.added_seconds(wanted.spec.handoff) for p in moving), default=0)
-    deadline = (
-        wanted.spec.progress_deadline_seconds + wanted.seen.workload.min_ready_seconds + drains
-    )
-    return seconds_since(memory.progressed_at, now) > deadline
+    moving = (pod for pod in standings.at(Standing.RUNNING) if pod.twin)
+    drains = 2 * max((pod.termination.added_seconds(spec.handoff) for pod in moving), default=0)
+    deadline = spec.progress_deadline_seconds + wanted.seen.workload.min_ready_seconds + drains
+    return seconds_since(memory.progressed_at, wanted.now) > deadline
 
 
 def _ends_at_deadline(wanted: Wanted, standings: Standings) -> str:
     """Names what is rolled back at the deadline, unless that is only reported. Pods that started
     with the revision and are not ready do not serve, unlike those of a stuck hot upgrade."""
-    memory = wanted.memory
-    token = wanted.seen.workload.token
+    memory, target, token = wanted.memory, wanted.target, wanted.seen.workload.token
     # The deadline of a rolling update starts when the operator has seen it begin.
-    rolled = (
-        token == token_of(wanted.seen.uid, memory, wanted.target) and memory.rolled_token == token
-    )
-    booted = any(
-        standing is Standing.BOOTED
-        # The launcher of a pod that crashes does not respond.
-        or (standing is Standing.UNREACHABLE and pod.committed_revision == wanted.target.revision)
-        for pod, standing in standings
-    )
-    if rolled or booted:
+    rolled = token == memory.rolled_token == token_of(wanted.seen.uid, memory, target)
+    # The launcher of a pod that crashes does not respond.
+    silent = {pod.committed_revision for pod in standings.at(Standing.UNREACHABLE)}
+    if rolled or standings.has(Standing.BOOTED) or target.revision in silent:
         return "rolling update"
-    # Before the upgrade begins, the status has the progress of the one before.
-    runs = memory.update_revision == wanted.target.revision
     aborts = wanted.spec.progress_deadline_abort and not (wanted.spec.paused or memory.paused)
-    is_down = any(pod.is_down for pod, _ in standings)  # no other limit ends a slow start
-    return "upgrade" if runs and (aborts or is_down) else ""
+    is_down = any(pod.is_down for pod in wanted.pods)  # no other limit ends a slow start
+    # Before the upgrade begins, the status has the progress of the one before.
+    return "upgrade" if memory.update_revision == target.revision and (aborts or is_down) else ""

@@ -42,7 +42,7 @@ from hotupgrade_operator.release.pods.standing import (
     must_stop_first,
 )
 from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, MOVES_PODS, Goal
-from hotupgrade_operator.release.rollout.outcome import completion, rolling_update
+from hotupgrade_operator.release.rollout.outcome import completion
 from hotupgrade_operator.release.rollout.outcome.settle import Outcome
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.status import pod_reports
@@ -168,7 +168,7 @@ def _delivery(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> DeliverySt
         way, why, cause = DeliveryWay.ROLLING, last.message, last.cause
     elif fallback:
         way, why, cause = DeliveryWay.ROLLING, fallback.message, fallback.cause_id
-    elif completion.replaces_pods(wanted) and not rolling_update.awaits_controller(wanted):
+    elif completion.replaces_pods(wanted) and not completion.awaits_controller(wanted):
         way, why, cause = DeliveryWay.ROLLING, after.condition(ConditionType.READY).message, ""
     elif expected.obstacles and (expected.obstacles[0].check or not has_rolled):
         way, why, cause = unable, expected.why_not_hot, expected.first_cause.id

@@ -31,9 +31,9 @@ def events(seen: Observation, after: HotUpgradeStatus, plan: Plan) -> list[Event
     """Returns an Event for a request, for a step that began, for drains that cut connections, for
     counters that jump, and for each changed reason of Ready and of the conditions above."""
     before, found = seen.status, []
-    if plan.request is not None and plan.request.refused:
+    if plan.request.refused:
         found.append(Event(EventReason.REQUEST_REFUSED, plan.request.refused, warning=True))
-    elif plan.request is not None and plan.request.done:
+    elif plan.request.done:
         found.append(Event(EventReason.REQUEST_CARRIED_OUT, plan.request.done))
     if after.current_step_index > before.current_step_index and not after.going_back:
         found.append(Event(EventReason.STEP_DONE, f"step {after.current_step_index} is done"))

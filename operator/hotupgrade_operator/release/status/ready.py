@@ -25,7 +25,7 @@ from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.pods import second_process
 from hotupgrade_operator.release.pods.standing import Standing
 from hotupgrade_operator.release.rollout.decision import Goal
-from hotupgrade_operator.release.rollout.outcome import completion, rolling_update
+from hotupgrade_operator.release.rollout.outcome import completion
 from hotupgrade_operator.release.rollout.outcome.settle import Outcome
 from hotupgrade_operator.release.rollout.pace import users
 from hotupgrade_operator.release.rollout.plan import Plan
@@ -70,7 +70,7 @@ def _main_fact(outcome: Outcome, after: HotUpgradeStatus) -> ConditionContent:
         return stall.with_wrong_image(wanted) or none_ready
     if complete:
         return stall.with_wrong_image(wanted) or _when_complete(outcome, after, progress)
-    if plan.fallback and rolling_update.is_fallback_under_way(wanted, plan):
+    if plan.fallback and completion.is_fallback_under_way(wanted, plan):
         takes_steps = plan.replacement is Replacement.IN_STEPS
         text = f"{progress}; {plan.fallback.text}{crash_of(wanted, plan.target, names_log=True)}"
         return false(Reason.ROLLING_OUT, text + ("" if takes_steps else _ungated(wanted)))
@@ -162,7 +162,7 @@ def _rolling_out(wanted: Wanted, plan: Plan) -> ConditionContent:
         text = f"the node of {pod.name} cannot pull {image}: check its name, tag and pull secret"
         text += f"; `kubectl describe pod {pod.name}` says why"
         return false(Reason.IMAGE_UNAVAILABLE, text)
-    if rolling_update.awaits_controller(wanted):
+    if completion.awaits_controller(wanted):
         ends_hold = failure.ready_reason(wanted.seen.status) == Reason.UPGRADING
         reason = Reason.UPGRADING if ends_hold else Reason.WORKLOAD_ROLLING
         return false(reason, "the workload's controller has not seen its last change yet")

@@ -20,8 +20,10 @@ from hotupgrade_operator.release.model.resolution import Invalid
 from hotupgrade_operator.release.model.revisions import entry, last_rejected, stable
 from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, Goal
-from hotupgrade_operator.release.rollout.outcome.completion import replaces_pods
-from hotupgrade_operator.release.rollout.outcome.rolling_update import has_stable_template
+from hotupgrade_operator.release.rollout.outcome.completion import (
+    has_stable_template,
+    replaces_pods,
+)
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.status.failure import ready_reason
 from hotupgrade_operator.release.status.upgrade_records import numbered, running
@@ -220,7 +222,7 @@ def author(wanted: Wanted, plan: Plan, new: UpgradeRecord, last: UpgradeRecord) 
 
 
 def _author(wanted: Wanted, plan: Plan, new: UpgradeRecord, last: UpgradeRecord) -> Author:
-    if plan.request is not None and plan.request.done in ("retry", "restart", "undo", "undo-to"):
+    if plan.request.done in ("retry", "restart", "undo", "undo-to"):
         return wanted.seen.authors.request
     begins_restart = plan.memory.restart.number > wanted.seen.status.restart.number
     if begins_restart and not wanted.seen.workload.hold.new_settings:

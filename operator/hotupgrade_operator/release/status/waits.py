@@ -14,8 +14,8 @@ from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.pods.standing import Standing
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.outcome.completion import has_pods_without_label
-from hotupgrade_operator.release.rollout.pace.pod_counts import AFTER_FLIP
-from hotupgrade_operator.release.rollout.pace.waves import first_wave_left
+from hotupgrade_operator.release.rollout.pace.step_share import AFTER_FLIP
+from hotupgrade_operator.release.rollout.pace.steps import first_wave_left
 from hotupgrade_operator.release.rollout.plan import Plan
 
 ROUND_SECONDS = 10  # each other value is one more write of the status
@@ -32,8 +32,8 @@ def with_wait(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> HotUpgrade
 def wait_left(wanted: Wanted, status: HotUpgradeStatus, now: datetime) -> float:
     """Returns the seconds until the present wait ends, or 0. `waitEndsAt` has only whole seconds,
     which is too coarse for the first wave."""
-    left = first_wave_left(wanted, now) or -seconds_since(status.wait_ends_at, now)
-    return max(0.0, left)
+    of_wave = first_wave_left(wanted) - max(0.0, (now - wanted.now).total_seconds())
+    return max(0.0, of_wave if of_wave > 0 else -seconds_since(status.wait_ends_at, now))
 
 
 def _end_of_wait(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> str:
@@ -48,7 +48,7 @@ def _end_of_wait(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> str:
     if (step := wanted.step) is not None:
         seconds = step.pause.duration_seconds if step.pause else None
         return "" if seconds is None else _later(after.step_started_at, seconds)
-    if first_wave_left(wanted, wanted.now):
+    if first_wave_left(wanted):
         return _later(after.first_wave_at, wanted.first_wave_seconds)
     end = _later(after.window_started_at, window)
     return end if end > time else ""

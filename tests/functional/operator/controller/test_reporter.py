@@ -44,10 +44,8 @@ class ReportedWorld(World):
 
     def decide(self):
         wanted = self.wanted
-        made = make_plan(wanted, self.now)
-        self.write(
-            self.reporter.amend(wanted, made, describe(settle(wanted, made, self.now)), self.now)
-        )
+        made = make_plan(wanted)
+        self.write(self.reporter.amend(wanted, made, describe(settle(wanted, made)), self.now))
         self.reporter.written(wanted, self.seen.status)
         return made
 

@@ -128,7 +128,7 @@ def seen(asked: NetworkPolicy) -> Observation:
 
 
 def made(observed: Observation) -> Plan:
-    return make_plan(find_wanted(observed, world.NOW), world.NOW)
+    return make_plan(find_wanted(observed, world.NOW))
 
 
 def starts(found: Plan) -> bool:
@@ -159,7 +159,7 @@ async def test_ready_names_the_label_the_command_and_each_path_before_any_pod_ha
         observed = replace(seen(NetworkPolicy()), pods=(), workload=workload)
         wanted = find_wanted(observed, world.NOW)
         found = await there.network.prepare(wanted, made(observed))
-        ready = ready_condition(settle(wanted, found, world.NOW), observed.status)
+        ready = ready_condition(settle(wanted, found), observed.status)
         assert ready.reason == "NoPods"
         for part in ("`hotupgrade.io/name: web`", "`command: [", "to agent", "to DNS", "Manage"):
             assert part in ready.message

@@ -1,4 +1,4 @@
-"""Phase 9 of a plan: decides in which order the actions run, and which need another's success.
+"""Phase 8 of a plan: decides in which order the actions run, and which need another's success.
 
 The operator may be killed after any action, so the order must be safe at each point. The executor
 and the tests' worlds both follow it.

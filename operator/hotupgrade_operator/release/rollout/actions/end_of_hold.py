@@ -1,13 +1,13 @@
 """Decides when the operator ends the hold of a rollout, and what the hold reports until then.
 
 A hold that ends too early lets the workload roll out a version that is unproven or rejected. One
-that ends too late keeps a fix from the pods. `_event` has the table of rules. A StartRollingUpdate
+that ends too late keeps a fix from the pods. `event` has the table of rules. A StartRollingUpdate
 of delivery/replace/rolling.py ends a hold too, in the same write. objects/records/hold.py has the
 states.
 """
 
+from collections.abc import Callable
 from dataclasses import dataclass
-from datetime import datetime
 
 from hotupgrade_api.plain_text import one_line
 from hotupgrade_api.revision import restart_of
@@ -22,38 +22,32 @@ from hotupgrade_operator.release.model.causes import NO_CAUSE, CauseId, Why
 from hotupgrade_operator.release.model.condition import DECIDED
 from hotupgrade_operator.release.model.image_source import follows_workload
 from hotupgrade_operator.release.model.resolution import Invalid, PullingForRollout, Unavailable
-from hotupgrade_operator.release.model.revisions import entry
+from hotupgrade_operator.release.model.revisions import entry, last_rejected
 from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.pods.stability import starts_soon
 from hotupgrade_operator.release.pods.standing import Standing
-from hotupgrade_operator.release.rollout.decision import (
-    AFTER_REJECTION,
-    Decision,
-    Goal,
-    UpgradeState,
-)
-from hotupgrade_operator.release.rollout.pace.steps import window_is_over
+from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, Decision, Goal
+from hotupgrade_operator.release.rollout.pace import steps
 from hotupgrade_operator.release.rollout.rejection import is_overdue
-from hotupgrade_operator.release.wanted.recovery import lacks_rejection
+from hotupgrade_operator.release.wanted import recovery
 
 MAX_REASON_CHARACTERS = 500
 ADOPTION_SECONDS = 10.0
 
 
 def actions(
-    wanted: Wanted, decision: Decision, state: UpgradeState, replaced: int, now: datetime
+    wanted: Wanted, decision: Decision, replaced: int
 ) -> list[ReleaseWorkload | ReportHold]:
     """Ends or reports the hold. `replaced` pods are to be created with its image."""
     hold = wanted.seen.workload.hold
     if hold.state is HoldState.FREE:
         return []
-    failure = one_line(_failure(wanted, decision, state))[:MAX_REASON_CHARACTERS]
-    rollout = _HeldRollout(wanted, hold, decision, state, failure, now)
-    event = _event(rollout) if wanted.release.holds_rollout else HoldEvent.NO_CHANGE
+    rollout = _HeldRollout(wanted, decision, hold)
+    event = rollout.event() if wanted.release.holds_rollout else HoldEvent.NO_CHANGE
     after = next_state(hold.state, event)
     if event is HoldEvent.MUST_ROLL:
         restored = wrong_image.restored_in_hold(wanted)
-        return [ReleaseWorkload(upgraded=False, why=_why_it_rolls(rollout), outdated=restored)]
+        return [ReleaseWorkload(upgraded=False, why=rollout.why_it_rolls(), outdated=restored)]
     if after is HoldState.FREE:
         return [ReleaseWorkload(upgraded=event is HoldEvent.DELIVERED)]
     goes_back = after is HoldState.FAILED and decision.goal is Goal.ROLL_BACK
@@ -65,128 +59,88 @@ def actions(
     is_empty = wanted.kind.has_replica_sets and not (wanted.pods or hold.is_guarded)
     can_guard = has_good_template and not (is_empty or wanted.seen.workload.may_have_missed_pod)
     is_guarded = goes_back and can_guard and wanted.delivery.keeps_data
-    report = Hold(after, failure=failure, replaced=replaced, is_guarded=is_guarded)
-    before = hold.state, hold.failure, hold.replaced, hold.is_guarded
-    is_same = (after, failure, replaced, is_guarded) == before
-    is_news = event is not HoldEvent.NO_CHANGE and not is_same
-    if hold.record is None or not is_news:
-        return []
-    return [ReportHold(hold.record.image, report)]
-
-
-def _event(rollout: "_HeldRollout") -> HoldEvent:
-    """The first rule that applies decides. MUST_ROLL and DELIVERED end the hold."""
-    stays = rollout.progress()
-    rules = (
-        (rollout.edit_may_fix_halt, HoldEvent.MUST_ROLL),
-        (rollout.is_rejected, HoldEvent.REJECTED),
-        (rollout.was_rejected_before_restore, HoldEvent.NO_CHANGE),
-        (rollout.awaits_adoption, stays),
-        (rollout.changes_used_label, HoldEvent.MUST_ROLL),
-        (rollout.no_pod_starts, HoldEvent.MUST_ROLL),
-        (rollout.cannot_be_pulled, HoldEvent.MUST_ROLL),
-        (rollout.steps_are_undone, HoldEvent.MUST_ROLL),
-        (rollout.steps_have_passed, HoldEvent.MUST_ROLL),
-        (rollout.awaits_valid_spec, stays),
-        (rollout.awaits_new_pod, stays),
-        (rollout.nothing_goes_hot, HoldEvent.MUST_ROLL),
-        (rollout.rolls_without_check, HoldEvent.MUST_ROLL),
-        (rollout.has_not_arrived, stays),
-        (rollout.changes_process, HoldEvent.MUST_ROLL),
-        (rollout.old_pod_starts, HoldEvent.NO_CHANGE),
+    report = Hold(after, failure=rollout.failure(), replaced=replaced, is_guarded=is_guarded)
+    last = Hold(
+        hold.state, failure=hold.failure, replaced=hold.replaced, is_guarded=hold.is_guarded
     )
-    return next((event for applies, event in rules if applies()), HoldEvent.DELIVERED)
-
-
-def _why_it_rolls(rollout: "_HeldRollout") -> Why:
-    """Says what has ended the hold, because nothing shows that afterwards. It is empty if the
-    status already has an obstacle."""
-    wanted, found = rollout.wanted, rollout.wanted.resolution
-    if wanted.image.refused and wanted.image.ref == wanted.app.image:
-        return NO_CAUSE
-    edit = wanted.seen.edit.text or "spec.template has changed in more than the image"
-    if rollout.edit_may_fix_halt():
-        return Why(CauseId.EDIT_DURING_HALT, edit)
-    if rollout.hold.is_edited:
-        return Why(CauseId.TEMPLATE_CHANGED, edit)
-    if isinstance(found, Unavailable) and rollout.cannot_be_pulled():
-        return Why(CauseId.CANNOT_PULL, found.message)
-    started = [pod for pod, where in rollout.state.standings if where is not Standing.ABSENT]
-    if not started:
-        return Why(CauseId.NO_RUNNING_POD, "no pod ran its app, so none could be upgraded")
-    if not wanted.follows_workload:
-        text = found.message if isinstance(found, Invalid) else "spec.artifact follows no image"
-        return Why(CauseId.IMAGE_NOT_FOLLOWED, text)
-    if wanted.is_pulling and not any(pod.responds for pod in started):
-        if silent := next((pod for pod in started if pod.injected), None):
-            return Why(CauseId.NO_RESPONSE, f"{silent.name} does not respond: {silent.reason}")
-        return Why(CauseId.NO_LAUNCHER, f"{started[0].name} has no launcher")
-    change = process_change(wanted.image_facts, wanted.followed_image, wanted.image)
-    return Why(CauseId.COMMAND_CHANGED, change)
-
-
-def _failure(wanted: Wanted, decision: Decision, state: UpgradeState) -> str:
-    """Returns why the image of the held rollout was rejected; empty if it was not."""
-    new, image, memory = decision.rejection, wanted.image_of_hold, wanted.memory
-    known = entry(memory, new.revision if new else memory.rejected_revision)
-    if decision.goal not in AFTER_REJECTION or known is None or not wanted.seen.can_follow:
-        return ""
-    # While the next image is checked, the rejection of the one before is still in force.
-    if not image or (known.image != image and not wanted.is_accepted):
-        return ""
-    what = f"{image} with {memory.restart.cause}" if restart_of(known.revision) else image
-    outcome = (
-        "has failed, and may have migrated the data"
-        if decision.goal is Goal.HALT
-        else "was rolled back"
-    )
-    return f"{what} {outcome}: {new.message if new else known.message}"
+    is_news = event is not HoldEvent.NO_CHANGE and report != last
+    return [ReportHold(hold.record.image, report)] if hold.record and is_news else []
 
 
 @dataclass(frozen=True)
 class _HeldRollout:
-    """These are the conditions of the rules, in the order of the table."""
+    """The conditions of the rules follow `event`, in the order of its table."""
 
     wanted: Wanted
-    hold: Hold
     decision: Decision
-    state: UpgradeState
-    failure: str
-    now: datetime
+    hold: Hold
+
+    def event(self) -> HoldEvent:
+        """The first rule that applies decides. MUST_ROLL and DELIVERED end the hold."""
+        wanted, stays = self.wanted, self.progress()
+        rules: tuple[tuple[Callable[[], object], HoldEvent], ...] = (
+            (self.edit_may_fix_halt, HoldEvent.MUST_ROLL),
+            (self.failure, HoldEvent.REJECTED),
+            (lambda: recovery.lacks_rejection(wanted), HoldEvent.NO_CHANGE),
+            (self.awaits_adoption, stays),
+            (self.changes_used_label, HoldEvent.MUST_ROLL),
+            (self.no_pod_starts, HoldEvent.MUST_ROLL),
+            (self.cannot_be_pulled, HoldEvent.MUST_ROLL),
+            (self.steps_are_undone, HoldEvent.MUST_ROLL),
+            (self.steps_have_passed, HoldEvent.MUST_ROLL),
+            (self.awaits_valid_spec, stays),
+            (self.awaits_new_pod, stays),
+            (self.nothing_goes_hot, HoldEvent.MUST_ROLL),
+            (self.rolls_without_check, HoldEvent.MUST_ROLL),
+            (self.has_not_arrived, stays),
+            (self.changes_process, HoldEvent.MUST_ROLL),
+            (self.old_pod_starts, HoldEvent.NO_CHANGE),
+        )
+        return next((event for applies, event in rules if applies()), HoldEvent.DELIVERED)
 
     def progress(self) -> HoldEvent:
         """Returns what a hold reports while it stays."""
         wanted, goal = self.wanted, self.decision.goal
-        overdue = is_overdue(wanted, self.state.standings, self.now)
-        if not wanted.is_accepted or (overdue and goal is not Goal.WAIT):
+        if goal is Goal.WAIT:
+            return HoldEvent.PAUSE
+        if not wanted.is_accepted or is_overdue(wanted, self.decision.standings):
             return HoldEvent.STUCK
-        step = wanted.step
-        step_waits = step is not None and (step.pause or step.analysis)
-        is_paused = step_waits and goal is Goal.UPGRADE and wanted.is_under_way
-        return HoldEvent.PAUSE if is_paused or goal is Goal.WAIT else HoldEvent.PROGRESS
+        is_paused = goal is Goal.UPGRADE and wanted.is_under_way and steps.step_waits(wanted)
+        return HoldEvent.PAUSE if is_paused else HoldEvent.PROGRESS
 
     def edit_may_fix_halt(self) -> bool:
         """The template was edited during a halt. A version that an analysis or a person has
         rejected reaches no further pod unless one is down."""
         if self.decision.goal is not Goal.HALT or not self.hold.is_edited or self.awaits_command:
             return False
-        known = entry(self.wanted.memory, self.wanted.memory.rejected_revision)
+        known = last_rejected(self.wanted.memory)
         is_down = any(pod.keeps_crashing or pod.is_down for pod in self.wanted.pods)
         return is_down or not (known and known.reason in DECIDED)
 
-    def is_rejected(self) -> bool:
-        """The rollout stays held, whatever happens to the pods or to the rest of the template."""
-        return bool(self.failure)
-
-    def was_rejected_before_restore(self) -> bool:
-        """The status can take the rejection over only when a pod has pulled the image."""
-        return lacks_rejection(self.wanted)
+    def failure(self) -> str:
+        """Returns why the image was rejected; empty if it was not. The rollout then stays held,
+        whatever happens to the pods or to the rest of the template."""
+        wanted, goal, image = self.wanted, self.decision.goal, self.wanted.image_of_hold
+        known = entry(wanted.memory, wanted.target.revision)
+        if goal not in AFTER_REJECTION or known is None or not wanted.seen.can_follow:
+            return ""
+        # While the next image is checked, the rejection of the one before is still in force.
+        if not image or (known.image != image and not wanted.is_accepted):
+            return ""
+        restart = f" with {wanted.memory.restart.cause}" if restart_of(known.revision) else ""
+        halted = "has failed, and may have migrated the data"
+        outcome = halted if goal is Goal.HALT else "was rolled back"
+        why = (self.decision.rejection or known).message
+        return one_line(f"{image}{restart} {outcome}: {why}")[:MAX_REASON_CHARACTERS]
 
     def awaits_adoption(self) -> bool:
         """The workload has just been restored with its hold, and its controller or the watch does
         not have its pods yet. The rules below would take it for a workload without pods."""
         workload, pods = self.wanted.seen.workload, self.wanted.pods
-        if not workload.created or seconds_since(workload.created, self.now) >= ADOPTION_SECONDS:
+        if (
+            not workload.created
+            or seconds_since(workload.created, self.wanted.now) >= ADOPTION_SECONDS
+        ):
             return False
         are_known = 0 < len(pods) == workload.created_pods
         return workload.replicas != 0 and not (are_known or any(pod.runs for pod in pods))
@@ -194,34 +148,27 @@ class _HeldRollout:
     def changes_used_label(self) -> bool:
         """A Service may already wait for the label's new value. Only a Deployment rolls such a
         release in steps."""
-        wanted = self.wanted
-        in_steps = wanted.delivery.can_roll_in_steps and wanted.kind.has_replica_sets
-        return bool(wanted.seen.edit.used_label) and not (in_steps or self.awaits_command)
+        in_steps = self.wanted.delivery.can_roll_in_steps and self.wanted.kind.has_replica_sets
+        return bool(self.wanted.seen.edit.used_label) and not (in_steps or self.awaits_command)
 
     def no_pod_starts(self) -> bool:
         """Every pod fails before its app runs, as in an init container, with the image that the
         hold would also give its successor. No step and no hot upgrade brings the fix to it."""
-        memory, standings = self.wanted.memory, self.state.standings
-        has_steps_left = self.wanted.step is not None
-        if self.decision.goal is not Goal.UPGRADE or has_steps_left or memory.touched.revision:
+        wanted, decision = self.wanted, self.decision
+        if decision.goal is not Goal.UPGRADE or wanted.step or wanted.memory.touched.revision:
             return False
-        return bool(standings and not self.awaits_command) and all(
-            standing is Standing.ABSENT
-            and pod.keeps_crashing
-            and not (pod.runs or pod.is_ending or pod.origin == self.wanted.image_of_hold)
-            for pod, standing in standings
-        )
+        if not wanted.pods or decision.standings.present or self.awaits_command:
+            return False
+        old = (pod for pod in wanted.staying_pods if pod.origin != wanted.image_of_hold)
+        return sum(pod.keeps_crashing and not pod.runs for pod in old) == len(wanted.pods)
 
     def cannot_be_pulled(self) -> bool:
         """New pods may get the image all the same: from a mirror that a webhook sets, or because
         their nodes have it. If they do not, the rollout waits as it would without hotupgrade."""
         wanted = self.wanted
-        is_unavailable = isinstance(wanted.resolution, Unavailable)
-        if not (
-            is_unavailable and wanted.release is Release.NEW_IMAGE and wanted.spec.strategy.may_roll
-        ):
-            return False
-        return seconds_since(wanted.memory.image_unavailable_since, self.now) >= PULL_SECONDS
+        may_roll = wanted.release is Release.NEW_IMAGE and wanted.spec.strategy.may_roll
+        is_late = seconds_since(wanted.memory.image_unavailable_since, wanted.now) >= PULL_SECONDS
+        return may_roll and is_late and isinstance(wanted.resolution, Unavailable)
 
     def steps_are_undone(self) -> bool:
         """The user has undone a release that rolls in steps, before it has touched data. The
@@ -231,9 +178,9 @@ class _HeldRollout:
 
     def steps_have_passed(self) -> bool:
         """A release that rolls in steps has replaced every pod, and its rollback window is over."""
-        is_on_way = self.state.in_steps and self.decision.goal is Goal.UPGRADE
+        is_on_way = self.decision.in_steps and self.decision.goal is Goal.UPGRADE
         is_new = self.wanted.release is Release.NEW_IMAGE
-        return is_new and is_on_way and window_is_over(self.wanted, self.now)
+        return is_new and is_on_way and steps.window_is_over(self.wanted)
 
     def awaits_valid_spec(self) -> bool:
         """The invalid spec has steps or an analysis, which the workload's own rollout would skip.
@@ -251,19 +198,15 @@ class _HeldRollout:
         if wanted.seen.workload.replicas == 0:
             return False
         has_started = wanted.memory.touched.revision and wanted.follows_workload
-        are_down = all(p.is_ending or not p.runs or p.keeps_crashing for p in wanted.pods)
+        are_down = all(pod.keeps_crashing or not pod.runs for pod in wanted.staying_pods)
         if has_started and are_down and not hold.is_edited:
             return True
-        if any(standing is not Standing.ABSENT for _, standing in self.state.standings):
+        if self.decision.standings.present or self.is_edited or not wanted.followed_image:
             return False
         has_begun = hold.replaced > 0 or hold.state.goes_on
-        is_followed = bool(wanted.followed_image) and not self.is_edited
-        starts = any(
-            pod.is_being_restored or starts_soon(pod, self.now)
-            for pod in wanted.pods
-            if pod.is_live and pod.may_become_ready
-        )
-        return (has_begun or starts) and is_followed and wanted.delivery.can_roll_in_steps
+        starting = (pod for pod in wanted.live_pods if pod.may_become_ready)
+        starts = any(pod.is_being_restored or starts_soon(pod, wanted.now) for pod in starting)
+        return (has_begun or starts) and wanted.delivery.can_roll_in_steps
 
     def nothing_goes_hot(self) -> bool:
         """There is no pod, the template has changed too much, or no valid spec follows it."""
@@ -274,23 +217,23 @@ class _HeldRollout:
     def rolls_without_check(self) -> bool:
         """No running pod will check the image: two processes must not overlap, no pod runs, or none
         has a launcher that responds. The image may be the fix for that."""
-        if not self.wanted.is_pulling or self.awaits_command:
+        wanted, started = self.wanted, self.decision.standings.present
+        if not wanted.is_pulling or self.awaits_command:
             return False
-        started = [pod for pod, where in self.state.standings if where is not Standing.ABSENT]
-        if isinstance(self.wanted.resolution, PullingForRollout) or not started:
+        if isinstance(wanted.resolution, PullingForRollout) or not started:
             return True
-        if not self.wanted.spec.strategy.may_roll or any(pod.responds for pod in started):
+        if not wanted.spec.strategy.may_roll or any(pod.responds for pod in started):
             return False
         return any(not pod.injected or pod.needs_replacement for pod in started)
 
     def has_not_arrived(self) -> bool:
         """Some pod lacks the template's image or settings, or those are not stable yet."""
-        wanted, target, settings = self.wanted, self.decision.target, self.hold.new_settings
-        present = {standing for _, standing in self.state.standings} - {Standing.ABSENT}
-        is_stable = target.revision == self.wanted.memory.stable_revision
-        if present != {Standing.DONE} or not is_stable or wanted.is_pulling or wanted.images.open:
+        wanted, target, standings = self.wanted, self.decision.target, self.decision.standings
+        are_done = 0 < standings.number(Standing.DONE) == len(standings.present)
+        is_stable = target.revision == wanted.memory.stable_revision
+        if not (are_done and is_stable) or wanted.is_pulling or wanted.images.open:
             return True
-        restart = wanted.memory.restart
+        restart, settings = wanted.memory.restart, self.hold.new_settings
         is_restarted = restart_of(target.revision) == restart.number
         if settings and not (is_restarted and settings.digest == restart.template):
             return True
@@ -299,20 +242,42 @@ class _HeldRollout:
         # The way back needs no registry: the pods run this image already.
         return not (wanted.release.has_good_image and target.image in ("", wanted.image_of_hold))
 
-    def changes_process(self) -> bool:
+    def changes_process(self) -> str:
         """A node may report another stop signal only when the pods have the image already."""
         wanted = self.wanted
-        return bool(process_change(wanted.image_facts, wanted.followed_image, wanted.image))
+        return process_change(wanted.image_facts, wanted.followed_image, wanted.image)
 
     def old_pod_starts(self) -> bool:
         """After the hold, such a pod would count as updated, and serve the old version."""
-        restart = self.wanted.memory.restart.number if self.hold.new_settings else 0
-        return any(
-            starts_soon(pod, self.now)
-            and not pod.terminating
-            and (pod.origin != self.wanted.image_of_hold or pod.restart < restart)
-            for pod in self.wanted.pods
-        )
+        wanted = self.wanted
+        restart = wanted.memory.restart.number if self.hold.new_settings else 0
+        starting = (p for p in wanted.pods if starts_soon(p, wanted.now) and not p.terminating)
+        return any(pod.origin != wanted.image_of_hold or pod.restart < restart for pod in starting)
+
+    def why_it_rolls(self) -> Why:
+        """Says what has ended the hold, because nothing shows that afterwards. It is empty if the
+        status already has an obstacle."""
+        wanted, found = self.wanted, self.wanted.resolution
+        if wanted.image.refused and wanted.image.ref == wanted.app.image:
+            return NO_CAUSE
+        if self.hold.is_edited:
+            cause = (
+                CauseId.EDIT_DURING_HALT if self.edit_may_fix_halt() else CauseId.TEMPLATE_CHANGED
+            )
+            edit = wanted.seen.edit.text or "spec.template has changed in more than the image"
+            return Why(cause, edit)
+        if isinstance(found, Unavailable) and self.cannot_be_pulled():
+            return Why(CauseId.CANNOT_PULL, found.message)
+        if not (started := self.decision.standings.present):
+            return Why(CauseId.NO_RUNNING_POD, "no pod ran its app, so none could be upgraded")
+        if not wanted.follows_workload:
+            text = found.message if isinstance(found, Invalid) else "spec.artifact follows no image"
+            return Why(CauseId.IMAGE_NOT_FOLLOWED, text)
+        if wanted.is_pulling and not any(pod.responds for pod in started):
+            if silent := next((pod for pod in started if pod.injected), None):
+                return Why(CauseId.NO_RESPONSE, f"{silent.name} does not respond: {silent.reason}")
+            return Why(CauseId.NO_LAUNCHER, f"{started[0].name} has no launcher")
+        return Why(CauseId.COMMAND_CHANGED, self.changes_process())
 
     @property
     def is_edited(self) -> bool:

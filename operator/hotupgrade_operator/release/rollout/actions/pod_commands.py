@@ -3,29 +3,36 @@
 No more pods get the version than the step allows, so that a bad one reaches few users.
 """
 
-from datetime import datetime
 from itertools import takewhile
 
+from hotupgrade_api.agent_messages import Progress
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_operator.objects.kube.timestamps import EPOCH
 from hotupgrade_operator.release.delivery.checks.table import pod_obstacles
 from hotupgrade_operator.release.delivery.hot import stop_first
-from hotupgrade_operator.release.model.actions import PodAction, Promote, RollBack, SetWeight
-from hotupgrade_operator.release.model.delivery import Cause
-from hotupgrade_operator.release.model.memory import Memory
+from hotupgrade_operator.release.delivery.plan_so_far import PlanSoFar
+from hotupgrade_operator.release.model.actions import (
+    Action,
+    Adopt,
+    Promote,
+    PushTrust,
+    RollBack,
+    SetPermit,
+    SetWeight,
+)
+from hotupgrade_operator.release.model.delivery import Cause, Obstacles
+from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.pods.standing import (
+    NOT_COUNTED,
     Standing,
     Standings,
-    holds_process,
     stable_target,
 )
-from hotupgrade_operator.release.rollout.actions.resizes import start_with_room
-from hotupgrade_operator.release.rollout.actions.start_upgrade import may_start
-from hotupgrade_operator.release.rollout.pace import pod_counts, surge, users, waves
-from hotupgrade_operator.release.rollout.pace.step_share import StepShare, current_share, wave_size
-from hotupgrade_operator.release.rollout.pace.steps import in_own_window, window_is_over
+from hotupgrade_operator.release.rollout.actions.start_upgrade import may_start, start
+from hotupgrade_operator.release.rollout.decision import MOVES_PODS, Decision, Goal
+from hotupgrade_operator.release.rollout.pace import step_share, steps, surge, users
 
 BUSY = (Standing.RUNNING, Standing.OTHER)
 # An obstacle with such a cause may show only after a pod has got the image hot.
@@ -34,62 +41,57 @@ FOUND_LATE = (Cause.REQUIRES_RESTART, Cause.NOT_CAPABLE)
 STARTED = (Standing.RUNNING, Standing.PROCESS_HELD, Standing.BOOTED, Standing.DONE)
 
 
-def upgrade(wanted: Wanted, target: Target, standings: Standings, now: datetime) -> list[PodAction]:
+def connect(seen: Observation, standings: Standings) -> list[Action]:
+    """These commands must come before others, because an agent obeys only its owner."""
+    actions: list[Action] = []
+    for pod in standings.present:
+        if pod.agent and pod.agent.hot_upgrade_uid != seen.uid:
+            actions.append(Adopt(pod))
+        if pod.agent and seen.trust not in ("", pod.agent.trust):
+            actions.append(PushTrust(pod))
+    return actions
+
+
+def upgrade(wanted: Wanted, target: Target, standings: Standings) -> list[Action]:
     """Upgrades as many pods as the step asks for. maxConcurrent limits how many start at a time, or
     with earlyStart how many flip. Going back has no limit. A pod that must stop before others keeps
     its place until it can start, because they could not go on without it. For the same reason, a
     pod that is down comes first, and may use the place of one that only waits for its permit."""
-    share = current_share(wanted, target, standings)
-    promotes = window_is_over(wanted, now) or not share.holds_processes
+    share = step_share.current_share(wanted, target, standings)
+    holds = step_share.is_stepwise(wanted, target, standings)
+    promotes = steps.window_is_over(wanted) or not holds
     obstacles = pod_obstacles(wanted, standings)
-    pods = pod_counts.counted(standings) - len(obstacles)
-    free, reserved = _free_places(wanted, share, standings, pods), 0
-    dark = [
-        pod for pod, standing in standings if standing is Standing.RUNNING and holds_process(pod)
-    ]
-    wave = dark if promotes else waves.next_flips(wanted, standings, dark, now)
+    free, reserved = _free_places(wanted, share, standings, obstacles), 0
+    dark = [pod for pod in standings.at(Standing.RUNNING) if pod.state is PodState.HOLDING]
+    wave = dark if promotes else steps.next_flips(wanted, standings, dark)
     if wanted.memory.window_started_at == EPOCH:
-        wave = [*wave, *in_own_window(wanted, target)]
-    flips = {pod.name for pod in wave}
-    may_overlap = wanted.delivery.may_overlap
+        wave = [*wave, *steps.in_own_window(wanted, target)]
+    flips = {pod.name for pod in (*wave, *standings.at(Standing.PROCESS_HELD))}
+    # A probation may follow a window that ran out, but not one that a person ended.
+    prove = wanted.memory.window_started_at not in ("", EPOCH)
     proven = users.proven_ports(target, standings) if promotes else ()
-    actions: list[PodAction] = []
-    unused = sum(pod.awaits_permit and not pod.is_down for pod, _ in standings)
+    actions: list[Action] = []
+    unused = sum(pod.awaits_permit and not pod.is_down for pod in wanted.pods)
     in_turn = sorted(stop_first.in_order(wanted, standings), key=lambda each: not each[0].is_down)
     for pod, standing in in_turn:
         places = free + unused if pod.is_down else free - (reserved if pod.ready else 0)
-        if standing is Standing.PROCESS_HELD or pod.name in flips:
-            if promotes:
-                actions += _promote(pod, target, wanted.memory, proven)
-            else:
-                actions += _set_weight(wanted, pod, target, share)
-        elif not may_start(wanted, pod, standing, target, now):
+        if pod.name in flips and (progress := pod.progress):
+            promote = Promote(pod, progress.id, target.revision, prove, proven)
+            actions += [promote] if promotes else _set_weight(wanted, pod, progress, share)
+        elif not may_start(wanted, pod, standing, target):
             is_late = standing in stop_first.NOT_BEGUN and pod.name not in obstacles
             if is_late and _stop_in_order(wanted):
                 reserved += 1
         elif standing is Standing.FAILED:  # a retry, which needs no free place
-            if may_overlap or pod.name not in obstacles:
-                actions += start_with_room(wanted, pod, target, share.holds_processes)
+            if wanted.delivery.may_overlap or pod.name not in obstacles:
+                actions += start(wanted, pod, target, holds_process=holds)
         elif places > 0 and pod.name not in obstacles:
             free -= 1
-            actions += start_with_room(wanted, pod, target, share.holds_processes)
+            actions += start(wanted, pod, target, holds_process=holds)
     return actions
 
 
-def without_displaced_pods(wanted: Wanted, target: Target, standings: Standings) -> Standings:
-    """Leaves out pods whose turn has come, but whose place a later pod took before they were
-    created. That pod must not wait for them, because they wait for it."""
-    if not _stop_in_order(wanted):
-        return standings
-    share = current_share(wanted, target, standings)
-    if _free_places(wanted, share, standings, pod_counts.upgradable(wanted, standings)) > 0:
-        return standings
-    first = takewhile(lambda each: each[1] not in BUSY, stop_first.in_order(wanted, standings))
-    without_place = {pod.name for pod, standing in first if standing is Standing.WAITING}
-    return standings.where(lambda pod: pod.name not in without_place)
-
-
-def roll_back(wanted: Wanted, standings: Standings, now: datetime) -> list[PodAction]:
+def roll_back(wanted: Wanted, standings: Standings) -> list[Action]:
     """Rolls all pods back at once; those that stop first then wait for a permit. A blocked pod that
     is not ready goes back hot all the same: it serves nobody, and a StatefulSet would wait for it
     before it replaces others. That does not apply where a second process could damage data."""
@@ -97,27 +99,25 @@ def roll_back(wanted: Wanted, standings: Standings, now: datetime) -> list[PodAc
     alone = not wanted.delivery.may_overlap
     if wanted.release.holds_rollout and not alone:  # no rolling update removes the rejected image
         obstacles = {name: o for name, o in obstacles.items() if o.cause not in FOUND_LATE}
-    actions: list[PodAction] = []
+    actions: list[Action] = []
     for pod, standing in standings:
         target = stable_target(wanted.memory, pod)
-        may = may_start(wanted, pod, standing, target, now)
+        is_blocked = pod.name in obstacles and (pod.ready or alone)
         if standing is Standing.PROCESS_HELD:
             actions += _complete_stable(pod)
-        elif may and (pod.name not in obstacles or not (pod.ready or alone)):
-            actions += start_with_room(wanted, pod, target, holds_process=False)
+        elif may_start(wanted, pod, standing, target) and not is_blocked:
+            actions += start(wanted, pod, target, holds_process=False)
     return actions
 
 
-def stop_other_upgrades(wanted: Wanted, target: Target, standings: Standings) -> list[PodAction]:
-    """Rolls back upgrades to another revision. Those to the stable one are completed."""
-    message = f"replaced by version {target.version or target.revision}"
-    actions: list[PodAction] = []
-    for pod, standing in standings:
-        progress = pod.progress
-        if standing is not Standing.OTHER or progress is None:
+def stop_other_upgrades(wanted: Wanted, decision: Decision) -> list[Action]:
+    """Rolls back upgrades to another revision. Those to the stable one are completed. One that
+    returns from its twin is left alone, because its old process has ended."""
+    message = f"replaced by version {decision.target.version or decision.target.revision}"
+    actions: list[Action] = []
+    for pod, progress in decision.standings.upgrades(Standing.OTHER):
+        if progress.state is PodState.RETURNING or not _may_end_upgrade(decision, pod):
             continue
-        if progress.state is PodState.RETURNING:
-            continue  # its old process has ended
         if progress.revision == stable_target(wanted.memory, pod).revision:
             actions += _complete_stable(pod)
         elif surge.goes_back_side_by_side(wanted, pod):
@@ -127,47 +127,65 @@ def stop_other_upgrades(wanted: Wanted, target: Target, standings: Standings) ->
     return actions
 
 
-def _complete_stable(pod: AssessedPod) -> list[PodAction]:
+def permits(wanted: Wanted, decision: Decision) -> list[SetPermit]:
+    """No further pod stops while another one tries the version again after a failure."""
+    is_upgrade, standings = decision.goal is Goal.UPGRADE, decision.standings
+    tries_again = is_upgrade and any(pod.recovery for pod in standings.at(Standing.FAILED))
+    goes_on = decision.goal in MOVES_PODS and not (decision.is_rolling_update or tries_again)
+    wave = step_share.wave_size(wanted.spec, len(wanted.pods)) if goes_on else 0
+    if goes_on and is_upgrade and _stop_in_order(wanted):
+        standings = _without_displaced_pods(wanted, decision.target, standings)
+    return stop_first.permits(wanted, PlanSoFar(decision.target, standings, ()), wave, wanted.now)
+
+
+def _without_displaced_pods(wanted: Wanted, target: Target, standings: Standings) -> Standings:
+    """Leaves out pods whose turn has come, but whose place a later pod took before they were
+    created. That pod must not wait for them, because they wait for it."""
+    share = step_share.current_share(wanted, target, standings)
+    if _free_places(wanted, share, standings, pod_obstacles(wanted, standings)) > 0:
+        return standings
+    first = takewhile(lambda each: each[1] not in BUSY, stop_first.in_order(wanted, standings))
+    without_place = {pod.name for pod, standing in first if standing is Standing.WAITING}
+    return standings.where(lambda pod: pod.name not in without_place)
+
+
+def _may_end_upgrade(decision: Decision, pod: AssessedPod) -> bool:
+    """In a halt, a version that still starts may yet become healthy. A StatefulSet's rollout would
+    wait forever for a pod that has withdrawn for its stop, if the hold has ended meanwhile."""
+    if decision.goal is Goal.WAIT:
+        return decision.waits_for_rollout and pod.has_only_withdrawn
+    return not (decision.goal is Goal.HALT and pod.is_starting)
+
+
+def _complete_stable(pod: AssessedPod) -> list[Promote]:
     """A revision can become stable while a pod that has begun its upgrade is absent, as during a
     reboot. That pod would hold its new process forever, and get no other version."""
-    progress = pod.progress if holds_process(pod) else None
-    return [Promote(pod, progress.id, progress.revision)] if progress else []
+    held = pod.upgrade_in(PodState.HOLDING)
+    return [Promote(pod, held.id, held.revision)] if held else []
 
 
 def _stop_in_order(wanted: Wanted) -> bool:
     return wanted.delivery.rules.is_ordered and not wanted.delivery.may_overlap
 
 
-def _free_places(wanted: Wanted, share: StepShare, standings: Standings, pods: int) -> int:
+def _free_places(
+    wanted: Wanted, share: step_share.StepShare, standings: Standings, obstacles: Obstacles
+) -> int:
     """Returns how many more pods may start now. One that stopped responding during its upgrade
-    counts as started: the upgrade may still go on. pods: how many can be upgraded hot."""
-    memory = wanted.memory
-    at_once = memory.going_back or wanted.spec.strategy.early_start is not None
-    most = pods if at_once or stop_first.stop_together(wanted) else wave_size(wanted.spec, pods)
-    lost = sum(pod_counts.lost_in_flight(memory, pod, standing) for pod, standing in standings)
-    started = sum(standing in STARTED for _, standing in standings) + lost
-    busy = sum(standing in BUSY for _, standing in standings) + lost
-    return min(most - busy, share.pods - started)
-
-
-def _promote(
-    pod: AssessedPod, target: Target, memory: Memory, proven: tuple[int, ...]
-) -> list[PodAction]:
-    """A probation may follow a window that ran out, but not one that a person ended."""
-    progress = pod.progress
-    prove = memory.window_started_at not in ("", EPOCH)
-    return [Promote(pod, progress.id, target.revision, prove, proven)] if progress else []
+    counts as started: the upgrade may still go on."""
+    most = len(standings.without(*NOT_COUNTED)) - len(obstacles)
+    at_once = wanted.memory.going_back or wanted.spec.strategy.early_start is not None
+    if not (at_once or stop_first.stop_together(wanted)):
+        most = step_share.wave_size(wanted.spec, most)
+    lost = len(step_share.lost_in_flight(wanted.memory, standings))
+    return min(most - standings.number(*BUSY), share.pods - standings.number(*STARTED)) - lost
 
 
 def _set_weight(
-    wanted: Wanted, pod: AssessedPod, target: Target, share: StepShare
-) -> list[PodAction]:
+    wanted: Wanted, pod: AssessedPod, progress: Progress, share: step_share.StepShare
+) -> list[SetWeight]:
     """A pod whose old process was drained stays at weight 100."""
-    progress = pod.progress
-    if progress is None or progress.retired:
+    drains = not progress.turn and users.must_drain(wanted, pod, progress, share)
+    if progress.retired or (progress.weight == share.weight and not drains):
         return []
-    if not progress.turn and users.must_drain(wanted, pod, share):
-        return [SetWeight(pod, progress.id, target.revision, 100, retire=True)]
-    if pod_counts.weight_of(pod) != share.weight:
-        return [SetWeight(pod, progress.id, target.revision, share.weight)]
-    return []
+    return [SetWeight(pod, progress.id, progress.revision, share.weight, retire=drains)]

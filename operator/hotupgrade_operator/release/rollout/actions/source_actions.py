@@ -2,9 +2,7 @@
 a running pod. None of this changes a pod that has started."""
 
 import zlib
-from datetime import datetime
 
-from hotupgrade_api.agent_messages import BootWait
 from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.launcher_status import Base
 from hotupgrade_api.revision import program_of
@@ -31,28 +29,31 @@ MOST_HOLDERS = 3  # that one relay tries
 def for_pods(wanted: Wanted, goal: Goal) -> list[Action]:
     due = (each for each in wanted.source_checks if not each.has_begun)
     actions: list[Action] = [CheckSource(each.pod, each.id, each.files) for each in due]
-    for pod in wanted.pods:
-        if not (pod.is_live and pod.waiting and (wait := pod.waiting.boot)):
+    for pod in wanted.live_pods:
+        if not (pod.waiting and (wait := pod.waiting.boot)):
             continue
         artifact = artifact_of(wanted.memory, pod.awaited_revision)
         if artifact and source_id(artifact) != wait.source and may_use(pod, artifact):
             actions.append(CorrectSource(pod, artifact))
         elif pod.boot_failure and wait.needs and (found := holders(wanted.pods, wait.needs)):
-            actions.append(RelayFiles(pod, _in_turn(pod, wait, found)))
+            # New pods are spread over the holders. After a damaged file, the next one comes first.
+            first = (zlib.crc32(pod.uid.encode()) + wait.refusals) % len(found)
+            actions.append(RelayFiles(pod, (*found[first:], *found[:first])[:MOST_HOLDERS]))
         elif pod.boot_failure and goal is Goal.UPGRADE and (later := _successor(wanted, pod)):
             actions.append(CorrectSource(pod, later, wanted.target.base))
     return actions
 
 
-def for_workload(wanted: Wanted, now: datetime) -> list[StartRollingUpdate]:
+def for_workload(wanted: Wanted) -> list[StartRollingUpdate]:
     """Replaces pods of which none can check the spec's source. It does so once: another controller
     may remove the annotation."""
     found, workload = wanted.resolution, wanted.seen.workload
     if not isinstance(found, CheckingSource) or found.token in ("", workload.token):
         return []
     last = rolling.current(workload, wanted.memory.rollout, found.token)
-    is_repeated = rolling.had_no_effect(workload, last) and not rolling.pauses(workload, last, now)
-    return [StartRollingUpdate(found.token)] if is_repeated or not last.count else []
+    is_done = last.count and not rolling.had_no_effect(workload, last)
+    waits = rolling.pauses(workload, last, wanted.now)
+    return [] if is_done or waits else [StartRollingUpdate(found.token)]
 
 
 def _successor(wanted: Wanted, pod: PodObservation) -> Artifact | None:
@@ -70,11 +71,3 @@ def _successor(wanted: Wanted, pod: PodObservation) -> Artifact | None:
         return None
     artifact = artifact_of(stored, target.revision)
     return artifact if artifact and may_use(pod, artifact) else None
-
-
-def _in_turn(
-    pod: PodObservation, wait: BootWait, found: list[PodObservation]
-) -> tuple[PodObservation, ...]:
-    """Spreads new pods over the holders. After a damaged file, the next holder comes first."""
-    first = (zlib.crc32(pod.uid.encode()) + wait.refusals) % len(found)
-    return (*found[first:], *found[:first])[:MOST_HOLDERS]

@@ -1,53 +1,57 @@
-"""Decides which track of a route each pod belongs to, and what the current step asks of the route.
+"""Decides what the current step asks of a route, and the label hotupgrade.io/revision of each pod.
+That label says which track a pod belongs to. No track with weight may lack pods.
 
 A pod leaves the stable track before its new process gets users, and returns after it has none.
 Otherwise the new version would get the pod's share of the stable track, beside its own weight.
 """
 
-from collections.abc import Mapping, Sequence
-
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.stop_first import Permit
+from hotupgrade_operator.release.delivery.data import named_version
 from hotupgrade_operator.release.delivery.hot.stop_first import stop_together
 from hotupgrade_operator.release.delivery.replace.rolling_in_steps import unproven
-from hotupgrade_operator.release.model.actions import Action, SetPermit, SetWeight, StartUpgrade
-from hotupgrade_operator.release.model.features import DesiredTraffic
+from hotupgrade_operator.release.model.actions import (
+    Action,
+    PublishRevision,
+    SetPermit,
+    SetWeight,
+    StartUpgrade,
+)
+from hotupgrade_operator.release.model.features import (
+    CANARY,
+    STABLE,
+    UNBOUND,
+    DesiredTraffic,
+    Route,
+)
+from hotupgrade_operator.release.model.observation import Observation, PodObservation
 from hotupgrade_operator.release.model.revisions import Target, stable
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.pods.standing import (
     Standing,
     Standings,
     has_restart,
-    holds_process,
     runs_its_image,
 )
-from hotupgrade_operator.release.rollout.decision import (
-    AFTER_REJECTION,
-    Decision,
-    Goal,
-    UpgradeState,
-)
-from hotupgrade_operator.release.rollout.pace import route_state
-from hotupgrade_operator.release.rollout.pace.pod_counts import upgradable
-from hotupgrade_operator.release.rollout.pace.step_share import changes_routes, current_share
+from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, Decision, Goal
+from hotupgrade_operator.release.rollout.pace import step_share
 
 
-def desired_traffic(
-    wanted: Wanted, decision: Decision, state: UpgradeState
-) -> DesiredTraffic | None:
+def desired_traffic(wanted: Wanted, decision: Decision) -> DesiredTraffic | None:
     """Returns None if the routes get back the weights that they had before the upgrade."""
-    if wanted.spec.traffic_routing is None or state.is_rolling_update:
+    target, standings, route = decision.target, decision.standings, wanted.seen.route
+    if wanted.spec.traffic_routing is None or decision.is_rolling_update:
         return None
-    target, standings = decision.target, state.standings
-    if any(standing is Standing.SUPERSEDED for _, standing in standings):
+    if standings.has(Standing.SUPERSEDED):
         return None  # pods of a new image have neither revision: no route would select them
-    pods, before = upgradable(wanted, standings), wanted.memory.stable_revision
+    pods, before = step_share.upgradable(wanted, standings), wanted.memory.stable_revision
     withdrawn = DesiredTraffic(before, wanted.target.revision, 0, 0, pods, may_increase=False)
     if has_third_revision(wanted, target, standings):
-        return withdrawn if route_state.has_stable_track(wanted.seen, before) else None
+        has_stable_track = route.exists and route.stable == before and pods_of(wanted.seen, before)
+        return withdrawn if has_stable_track else None
     if decision.goal in AFTER_REJECTION:
-        there = [pod for pod, standing in standings if standing is not Standing.ABSENT]
-        return None if all(pod.revision_label == before for pod in there) else withdrawn
-    share = current_share(wanted, target, standings)
+        return None if all(pod.revision_label == before for pod in standings.present) else withdrawn
+    share = step_share.current_share(wanted, target, standings)
     if share.route is None:
         return None
     may_increase, pods = decision.goal is Goal.UPGRADE, share.replicas or pods
@@ -58,80 +62,126 @@ def has_third_revision(wanted: Wanted, target: Target, standings: Standings) -> 
     """Returns whether pods serve neither the stable nor the new revision, as after an upgrade that
     was replaced by the next. No route selects them, so they go back to the stable revision first,
     unless they may have changed data."""
-    if not changes_routes(wanted.spec) or wanted.delivery.keeps_data:
+    if not step_share.changes_routes(wanted.spec) or wanted.delivery.keeps_data:
         return False
-    if current_share(wanted, target, standings).route is None:
+    if step_share.current_share(wanted, target, standings).route is None:
         return False
-    routed = (stable(wanted.memory), target)
-    return any(
-        pod.agent is not None and _served(pod, routed) not in (each.revision for each in routed)
-        for pod, standing in standings
-        if standing in (Standing.WAITING, Standing.OTHER)
-    )
+    before, left = stable(wanted.memory), standings.at(Standing.WAITING, Standing.OTHER)
+    return any(_served(p, before, target) not in (before.revision, target.revision) for p in left)
 
 
-def too_early(
-    wanted: Wanted, traffic: DesiredTraffic | None, actions: Sequence[Action]
-) -> list[SetWeight | SetPermit | StartUpgrade]:
-    """Returns the commands that would bring users of the stable track to the new version, or stop
-    the last pod of that track."""
+def withhold(
+    wanted: Wanted, traffic: DesiredTraffic | None, actions: list[Action]
+) -> tuple[list[Action], set[str]]:
+    """Leaves out the commands that would bring users of the stable track to the new version, or
+    stop the last pod of that track. Also names the pods that must leave the track first."""
     if traffic is None:
-        return []
+        return actions, set()
     if traffic.weight == 100:
-        return [*_last_stop(wanted, traffic, actions)]
-    found = list[SetWeight | SetPermit | StartUpgrade]()
-    for action in actions:
-        if isinstance(action, SetWeight | SetPermit) and _opens(action, traffic.canary):
-            if not route_state.has_left_stable_track(wanted.seen, traffic, action.pod):
-                found.append(action)
-        elif isinstance(action, StartUpgrade) and wanted.spec.handoff.signal is not None:
-            # Its new process serves at once, so its label can only follow.
-            is_new = action.target.revision == traffic.canary
-            if is_new and not route_state.are_apart(wanted.seen, traffic):
-                found.append(action)
-    return found
+        last = _last_stop(wanted, traffic, actions)
+        return [each for each in actions if each is not last], set()
+    apart, settled = are_apart(wanted.seen, traffic), wanted.seen.route.settled_pods
+    kept, leaving = list[Action](), set[str]()
+    for each in actions:
+        if isinstance(each, SetWeight | SetPermit) and _opens(each, traffic.canary):
+            has_label = each.pod.revision_label == traffic.canary and each.pod.name in settled
+            if not (has_label and apart):
+                leaving.add(each.pod.name)
+                continue
+        # In mode Signal, the new process serves at once, so its label can only follow.
+        starts = isinstance(each, StartUpgrade) and each.target.revision == traffic.canary
+        if apart or not starts or wanted.spec.handoff.signal is None:
+            kept.append(each)
+    return kept, leaving
 
 
-def labels(
-    wanted: Wanted,
-    traffic: DesiredTraffic | None,
-    waiting: Sequence[SetWeight | SetPermit | StartUpgrade],
-) -> Mapping[str, str]:
-    """Returns the revision label that each pod with an agent is to have. See `too_early`."""
+def publish_revisions(
+    wanted: Wanted, standings: Standings, traffic: DesiredTraffic | None, leaving: set[str]
+) -> list[PublishRevision]:
+    """Labels and annotates each pod with what it runs. `leaving` is the result of `withhold`."""
+    labels = _labels(wanted, traffic, leaving)
+    keep = _last_of_their_track(wanted.seen, traffic, labels)
+    actions = []
+    for pod in standings.present:
+        agent = pod.agent
+        if agent is None or not pod.responds or pod.name in keep:
+            continue
+        # With its permit to stop, a pod has got the next image.
+        last = agent.revision if agent.revision and not pod.is_down else agent.committed_revision
+        image = None if pod.is_stopping_first else wanted.image_to_publish(pod, last)
+        has = (pod.revision_label, pod.version_annotation)
+        named = named_version.version_to_publish(wanted, pod, last)
+        if (image, named) != (None, None) or (labels[pod.name], agent.version) != has:
+            actions.append(PublishRevision(pod, labels[pod.name], agent.version, image, named))
+    return actions
+
+
+def are_apart(seen: Observation, traffic: DesiredTraffic) -> bool:
+    """Returns whether the proxies know that the stable track selects only its revision. Without a
+    ready pod of that revision, there is nothing to wait for: the new one may be the cure."""
+    if not (seen.route.exists and pods_of(seen, traffic.stable)):
+        return True
+    return seen.route.stable == traffic.stable and seen.route.settled_binding
+
+
+def pods_of(seen: Observation, revision: str) -> list[PodObservation]:
+    """Returns the pods of the track with this revision."""
+    return [p for p in seen.pods if p.revision_label == revision and p.ready and not p.is_ending]
+
+
+def _labels(wanted: Wanted, traffic: DesiredTraffic | None, leaving: set[str]) -> dict[str, str]:
+    """Returns the label that each pod with an agent is to have, by the pod's name."""
     pods = [pod for pod in wanted.pods if pod.agent]
     if wanted.spec.traffic_routing is None:
         return {pod.name: pod.revision for pod in pods}
-    routed = (wanted.target, stable(wanted.memory))
-    brought = unproven(wanted)
-    found = {pod.name: brought.get(pod.name) or _served(pod, routed) for pod in pods}
+    before, brought = stable(wanted.memory), unproven(wanted)
+    found = {pod.name: brought.get(pod.name) or _served(pod, wanted.target, before) for pod in pods}
     if traffic is None:
         return found
-    early = waiting if traffic.weight < 100 else ()
-    leaving = {each.pod.name for each in early if not isinstance(each, StartUpgrade)}
-    leaving |= {pod.name for pod in pods if _has_left(pod, traffic.canary)}
-    return found | dict.fromkeys(leaving, traffic.canary)
+    canary = traffic.canary
+    begun = (pod for pod in pods if pod.revision_label == canary and pod.upgrade_to(canary))
+    left = {pod.name for pod in begun if pod.state is PodState.HOLDING or pod.is_stopping_first}
+    return found | dict.fromkeys(leaving | left, canary)
 
 
-def _last_stop(
-    wanted: Wanted, traffic: DesiredTraffic, actions: Sequence[Action]
-) -> list[SetPermit]:
-    stops = [
-        each for each in actions if isinstance(each, SetPermit) and _opens(each, traffic.canary)
-    ]
-    if stop_together(wanted) or not route_state.may_be_bound(wanted.seen):
-        return []
-    serving = (pod for pod in wanted.pods if pod.serves)
-    left = {
-        pod.name
-        for pod in serving
-        if _served(pod, (stable(wanted.memory),)) == traffic.stable
-        if pod.awaits_permit or not pod.is_stopping_first
-    }
-    last = [each for each in stops if each.pod.name in left]
-    return last[:1] if len(last) == len(left) else []
+def _last_of_their_track(
+    seen: Observation, traffic: DesiredTraffic | None, labels: dict[str, str]
+) -> set[str]:
+    """Names the pods whose label must not change yet: a track that has weight, or gets it, would
+    be without pods."""
+    route, weights, kept = seen.route, seen.route.canary_weights, set[str]()
+    if not weights:
+        return kept
+    bindings = {(STABLE, route.stable), (CANARY, route.canary)}
+    if traffic is not None:
+        weights = (*weights, traffic.weight)
+        bindings.add((STABLE, traffic.stable))
+    is_used = {STABLE: min(weights) < 100 or _may_be_bound(route), CANARY: max(weights) > 0}
+    for track, revision in bindings:
+        members = pods_of(seen, revision) if revision else []
+        all_leave = members and all(labels.get(pod.name, revision) != revision for pod in members)
+        if all_leave and (is_used[track] or not route.settled_weights):
+            kept.add(members[0].name)
+    return kept
 
 
-def _served(pod: AssessedPod, targets: Sequence[Target]) -> str:
+def _last_stop(wanted: Wanted, traffic: DesiredTraffic, actions: list[Action]) -> SetPermit | None:
+    route, before = wanted.seen.route, stable(wanted.memory)
+    if stop_together(wanted) or not (route.is_controlled and _may_be_bound(route)):
+        return None
+    serving = (p for p in wanted.pods if p.serves and (p.awaits_permit or not p.is_stopping_first))
+    left = {pod.name for pod in serving if _served(pod, before) == traffic.stable}
+    permits = (each for each in actions if isinstance(each, SetPermit) and each.pod.name in left)
+    stops = [each for each in permits if _opens(each, traffic.canary)]
+    return stops[0] if 0 < len(stops) == len(left) else None
+
+
+def _may_be_bound(route: Route) -> bool:
+    """Returns whether a proxy may take the stable track to select only one revision."""
+    return route.stable != UNBOUND or not route.settled_binding
+
+
+def _served(pod: AssessedPod, *targets: Target) -> str:
     """A pod that was created with a followed image has the same version as those that got it hot,
     and a track selects only one revision."""
     for each in targets:
@@ -143,16 +193,9 @@ def _served(pod: AssessedPod, targets: Sequence[Target]) -> str:
 def _opens(action: SetWeight | SetPermit, revision: str) -> bool:
     """Returns whether this command lets users reach the revision. No gap waits for a route."""
     pod = action.pod
-    if action.revision != revision or pod.progress is None:
+    if action.revision != revision:
         return False
     if isinstance(action, SetWeight):
-        return pod.stop is None and pod.progress.weight == 0 < action.weight
+        return pod.stop is None and pod.weight == 0 < action.weight
     waits = pod.stop is not None and pod.stop.permit is Permit.STAGE and not pod.is_down
     return waits and action.permit is not Permit.STAGE
-
-
-def _has_left(pod: AssessedPod, revision: str) -> bool:
-    is_next = pod.progress is not None and pod.progress.revision == revision
-    return (
-        is_next and pod.revision_label == revision and (holds_process(pod) or pod.is_stopping_first)
-    )

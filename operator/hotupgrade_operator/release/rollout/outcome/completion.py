@@ -1,42 +1,47 @@
-"""Decides when an upgrade is complete. A pipeline trusts that, so it must not be early."""
+"""Decides when an upgrade is complete. A pipeline trusts that, so it must not be early.
 
-from datetime import datetime
+As for `kubectl rollout status`, a rolling update ends when its last pod is ready. The workload does
+not show one whose old pods are gone, as with Recreate. If it were forgotten then, a pipeline would
+succeed with the first of several pods. `next_rolling_update` has the transitions:
 
-from hotupgrade_api.resource_status import (
-    RollingUpdate,
-)
+    NOT_BEGUN --> BEGUN --> AWAITS_LAST_POD --> OVER
+
+Here `wanted` remembers the plan's result, and `plan.memory` the state before it.
+"""
+
+from hotupgrade_api.resource_status import RollingUpdate
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
+from hotupgrade_operator.objects.records.hold import HoldState
+from hotupgrade_operator.release.delivery.checks.image_process import moved_tag
 from hotupgrade_operator.release.delivery.replace import wrong_image
 from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.pods.stability import misses_pods, starts_soon
 from hotupgrade_operator.release.pods.standing import Standing
-from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, Goal
+from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.plan import Plan
 
 
-def is_complete(wanted: Wanted, plan: Plan, now: datetime) -> bool:
+def is_complete(wanted: Wanted, plan: Plan) -> bool:
     """Returns whether the target is stable, and every pod runs it; without pods, whether the next
-    pod will. `wanted` remembers the plan's result.
+    pod will.
 
     Pods that end do not count. Nor do those that start, unless they are about to serve an older
     version, or those with another image.
     """
-    memory = wanted.memory
-    if plan.goal is Goal.HALT or misses_pods(wanted) or left_behind(wanted):
+    memory, standings = wanted.memory, plan.standings
+    if plan.goal is Goal.HALT or misses_pods(wanted) or left_behind(wanted) or lacks_label(wanted):
         return False
-    if _awaits_replica(wanted) or _old_pod_starts(wanted, plan, now):
+    if _awaits_replica(wanted) or _old_pod_starts(wanted, plan) or _old_image_stays(wanted, plan):
         return False
-    if _old_image_stays(wanted, plan) or _awaits_label(wanted, plan) or lacks_label(wanted):
+    if _awaits_label(wanted, plan) or _own_rollout_goes_on(wanted, plan):
         return False
-    if plan.goal is Goal.ROLL_BACK and _own_rollout_goes_on(wanted):
-        return False
-    if not plan.standings:
+    if not standings:
         boots = memory.fallback_revision or memory.stable_revision
         return is_scaled_to_zero(wanted) and boots == plan.target.revision
     if plan.fallback or replaces_pods(wanted) or memory.stable_revision != plan.target.revision:
         return False
-    return 0 < plan.count(Standing.DONE, Standing.SUPERSEDED) == plan.present
+    return 0 < standings.number(Standing.DONE, Standing.SUPERSEDED) == len(standings.present)
 
 
 def has_arrived(wanted: Wanted, plan: Plan) -> bool:
@@ -46,17 +51,49 @@ def has_arrived(wanted: Wanted, plan: Plan) -> bool:
         return False
     if not wanted.follows_workload:
         return True
-    is_down = not memory.ready_pods and any(not pod.is_ending for pod in wanted.pods)
-    if plan.goal in AFTER_REJECTION or is_down:
+    if plan.goal is Goal.ROLL_BACK or (wanted.staying_pods and not memory.ready_pods):
         return False
     # With OnDelete or a partition, pods keep the old image although no rollout is under way.
     replaced = not wanted.seen.workload.unrollable or memory.image_version != ""
     return bool(wanted.followed_image) or replaced
 
 
+def next_rolling_update(wanted: Wanted, plan: Plan, complete: bool) -> RollingUpdate:
+    memory, workload = wanted.memory, wanted.seen.workload
+    is_refused = memory.rejected_revision and memory.rejected_generation == wanted.generation
+    goes_forward = wanted.is_accepted and not is_refused
+    rolls = goes_forward and _rolls(wanted, plan, complete)
+    # If the watch of pods is late, it still shows the last old pod as ready.
+    are_ready = min(memory.ready_pods, workload.ready_pods) >= (workload.replicas or 0)
+    if not (complete and are_ready) and _includes_rolling_update(wanted, plan, rolls, complete):
+        return RollingUpdate.AWAITS_LAST_POD
+    if rolls:
+        return RollingUpdate.BEGUN
+    is_over = goes_forward and complete and memory.ready_pods and not wanted.release.holds_rollout
+    return RollingUpdate.OVER if is_over else RollingUpdate.NOT_BEGUN
+
+
 def replaces_pods(wanted: Wanted) -> bool:
     """Returns whether the followed image comes to new pods, in a normal rolling update."""
     return wanted.follows_workload and wanted.seen.workload.rolling
+
+
+def is_fallback_under_way(wanted: Wanted, plan: Plan) -> bool:
+    """Returns whether pods are replaced at the operator's request, and no pause keeps them."""
+    is_paused = plan.goal is Goal.WAIT or wanted.awaits_promotion
+    return plan.is_rolling_update or (plan.in_steps and not (is_paused or plan.overdue))
+
+
+def awaits_controller(wanted: Wanted) -> bool:
+    """Returns whether the workload only seems to roll: its controller has not seen the last change,
+    which asks for no new pod. That is so after each hot release, because the webhook has kept the
+    observed generation one behind."""
+    return wanted.seen.workload.only_unobserved and has_stable_template(wanted)
+
+
+def has_stable_template(wanted: Wanted) -> bool:
+    """The generation cannot tell: that of a Deployment also rises with the hold's annotations."""
+    return wanted.memory.last_stable_image == wanted.app.image and not wanted.seen.edit.fields
 
 
 def lacks_label(wanted: Wanted) -> bool:
@@ -101,7 +138,7 @@ def _awaits_replica(wanted: Wanted) -> bool:
     return is_open and has_own_data and memory.ready_pods < (wanted.seen.workload.replicas or 0)
 
 
-def _old_pod_starts(wanted: Wanted, plan: Plan, now: datetime) -> bool:
+def _old_pod_starts(wanted: Wanted, plan: Plan) -> bool:
     """A pod that was created during the release of a named version boots the one before. For a
     followed image, the hold waits for such a pod. Its controller may count it before the watch
     of pods reports it."""
@@ -109,23 +146,53 @@ def _old_pod_starts(wanted: Wanted, plan: Plan, now: datetime) -> bool:
         return False
     is_unseen = wanted.seen.workload.created_pods > sum(not p.terminating for p in wanted.pods)
     since = plan.memory.progressed_at
-    if is_unseen and since and seconds_since(since, now) < wrong_image.WATCH_SECONDS:
+    if is_unseen and since and seconds_since(since, wanted.now) < wrong_image.WATCH_SECONDS:
         return True
-    starting = (pod for pod in wanted.pods if pod.is_live and starts_soon(pod, now))
+    starting = (pod for pod in wanted.live_pods if starts_soon(pod, wanted.now))
     return any(pod.boot_revision != program_of(plan.target.revision) for pod in starting)
 
 
-def _own_rollout_goes_on(wanted: Wanted) -> bool:
+def _own_rollout_goes_on(wanted: Wanted, plan: Plan) -> bool:
     """The operator may have started a rolling update just before the rejection. It still replaces
     the pods, although they have the stable version."""
     workload, last = wanted.seen.workload, wanted.memory.rollout
     is_own = bool(last.token) and workload.token == last.token and not last.ended
-    return is_own and workload.rolling and not wanted.release.holds_rollout
+    goes_on = is_own and workload.rolling and not wanted.release.holds_rollout
+    return goes_on and plan.goal is Goal.ROLL_BACK
 
 
 def _old_image_stays(wanted: Wanted, plan: Plan) -> bool:
     """A version that came with its image does not apply to the pods of the one before. Unlike those
     of a newer image, they run an older program until the workload has replaced them."""
-    others = (pod.agent for pod, at in plan.standings if at is Standing.SUPERSEDED and pod.agent)
-    lacks = wanted.seen.workload.lacks_image
-    return wanted.rolls_out_image and any(lacks(agent.base.image) for agent in others)
+    images = (pod.base_image for pod in plan.standings.at(Standing.SUPERSEDED))
+    return wanted.rolls_out_image and any(map(wanted.seen.workload.lacks_image, images))
+
+
+def _rolls(wanted: Wanted, plan: Plan, complete: bool) -> bool:
+    """Returns whether pods are being replaced, or are about to be."""
+    if complete:
+        return bool(moved_tag(wanted.image_facts))
+    if is_fallback_under_way(wanted, plan):
+        return True
+    if replaces_pods(wanted):
+        ends_hold = plan.memory.rolling_update == RollingUpdate.NOT_BEGUN
+        return not (ends_hold and awaits_controller(wanted))
+    return wanted.follows_workload and plan.waits_for_rollout
+
+
+def _includes_rolling_update(wanted: Wanted, plan: Plan, rolls: bool, complete: bool) -> bool:
+    """If the controller has replaced the pods while no operator ran, the only sign is an unknown
+    template or a stale hold."""
+    before, workload, last = plan.memory, wanted.seen.workload, plan.memory.rolling_update
+    has_begun, is_awaited = last == RollingUpdate.BEGUN, last == RollingUpdate.AWAITS_LAST_POD
+    if not wanted.follows_workload:  # only the operator's own rolling update is a part of it
+        is_same_spec = before.observed_generation == wanted.seen.generation
+        return is_same_spec and (is_awaited or (has_begun and complete))
+    is_new = wanted.image.refused and (before.image != wanted.image or last != RollingUpdate.OVER)
+    if has_begun or (complete and is_new):
+        return True
+    if wanted.release.holds_rollout:
+        return is_awaited and (rolls or complete)
+    has_old_pods = workload.rolling and not workload.only_unobserved
+    is_unknown = before.known_template not in ("", workload.template_digest)
+    return is_awaited or has_old_pods or is_unknown or workload.hold.state is HoldState.STALE

@@ -4,32 +4,33 @@ It comes after the features, because they may withhold actions. The status only 
 """
 
 from dataclasses import dataclass
-from datetime import datetime
 
 from msgspec.structs import replace
 
 from hotupgrade_api.pod_state import PodState
-from hotupgrade_api.resource_status import Weights
+from hotupgrade_api.resource_status import Rollout, Weights
 from hotupgrade_operator.objects.kube.timestamps import format_time
+from hotupgrade_operator.release.delivery.checks.table import is_gated
 from hotupgrade_operator.release.delivery.data import bases, named_version
 from hotupgrade_operator.release.delivery.data.failed_start import halted_template
 from hotupgrade_operator.release.delivery.hot.keeper import has_check_pods
+from hotupgrade_operator.release.delivery.replace import missed_injection, rolling
+from hotupgrade_operator.release.delivery.replace.rolling import BEGUN, Replacement
 from hotupgrade_operator.release.model import history
-from hotupgrade_operator.release.model.actions import StartUpgrade
+from hotupgrade_operator.release.model.actions import (
+    ReplaceMissed,
+    StartRollingUpdate,
+    StartUpgrade,
+)
 from hotupgrade_operator.release.model.image_source import follows_workload, tag_of
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.pods.identity import sign_of
-from hotupgrade_operator.release.pods.standing import Standing
+from hotupgrade_operator.release.pods.standing import IN_FLIGHT, Standing
 from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, MOVES_PODS, Goal
-from hotupgrade_operator.release.rollout.outcome import completion, rolling_update
-from hotupgrade_operator.release.rollout.pace.pod_counts import (
-    AFTER_FLIP,
-    flipped,
-    pods_in_flight,
-    reports_failure,
-)
-from hotupgrade_operator.release.rollout.pace.stable_versions import with_stable_image
+from hotupgrade_operator.release.rollout.outcome import completion
+from hotupgrade_operator.release.rollout.pace.stable_versions import next_stable_images
+from hotupgrade_operator.release.rollout.pace.step_share import AFTER_FLIP, flipped, lost_in_flight
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.wanted.spec.spec_in_force import encode_spec
 
@@ -44,36 +45,33 @@ class Outcome:
     has_arrived: bool  # that is also the wanted version
 
 
-def settle(wanted: Wanted, plan: Plan, now: datetime) -> Outcome:
-    wanted, time = wanted.remembering(plan.memory), format_time(now)
-    wanted = wanted.remembering(_with_observation(wanted, plan))
-    wanted = wanted.remembering(rolling_update.with_request(wanted, plan, now))
+def settle(wanted: Wanted, plan: Plan) -> Outcome:
+    wanted = _with_observation(wanted.remembering(plan.memory), plan)
     since = plan.memory.progressed_at if _progress(wanted.memory) == _progress(plan.memory) else ""
-    wanted = wanted.remembering(_with_verdict(wanted, plan, time))
-    complete = completion.is_complete(wanted, plan, now)
+    wanted = wanted.remembering(_with_verdict(wanted, plan))
+    complete = completion.is_complete(wanted, plan)
     arrived = complete and completion.has_arrived(wanted, plan)
     is_done = complete and wanted.memory.stable_revision == plan.target.revision
     # progressDeadlineSeconds does not run while nothing has to change.
     moves = plan.goal in MOVES_PODS and not (complete or completion.is_scaled_to_zero(wanted))
-    memory = replace(
-        with_stable_image(wanted, upgraded=is_done and plan.goal is Goal.UPGRADE),
-        progressed_at=(since or time) if moves else "",
+    wanted = wanted.with_memory(
+        stable_images=next_stable_images(wanted, upgraded=is_done and plan.goal is Goal.UPGRADE),
+        progressed_at=(since or format_time(wanted.now)) if moves else "",
         going_back=wanted.memory.going_back and not is_done,
-        rolling_update=rolling_update.next_state(wanted, plan, complete).value,
-        known_template=rolling_update.known_template(wanted, plan, has_arrived=arrived),
+        rolling_update=completion.next_rolling_update(wanted, plan, complete).value,
+        known_template=_known_template(wanted, plan, has_arrived=arrived),
         data_revision=named_version.data_revision(wanted),
         unrecorded_revision=named_version.unrecorded_revision(wanted),
     )
-    return Outcome(wanted.remembering(memory), plan, complete, arrived)
+    return Outcome(wanted, plan, complete, arrived)
 
 
-def _with_observation(wanted: Wanted, plan: Plan) -> Memory:
+def _with_observation(wanted: Wanted, plan: Plan) -> Wanted:
     """Adds what later reconciles and the webhooks must know of this one."""
     seen, memory = wanted.seen, wanted.memory
     is_update = memory.update_revision == plan.target.revision
     is_halted = plan.goal is Goal.HALT and not follows_workload(seen.spec.artifact)
-    return replace(
-        memory,
+    return wanted.with_memory(
         observed_generation=seen.generation,
         accepted_generation=wanted.generation,
         accepted_spec=encode_spec(wanted.spec) if wanted.is_accepted else memory.accepted_spec,
@@ -87,16 +85,18 @@ def _with_observation(wanted: Wanted, plan: Plan) -> Memory:
         inspecting=wanted.images.is_busy or has_check_pods(seen, plan.actions),
         identity_sign=sign_of(seen),
         updated_pods=flipped(plan.standings),
-        ready_pods=sum(pod.ready and not pod.is_ending for pod in wanted.pods),
-        weights=_weights(plan),
-        in_flight=_in_flight(plan),
+        ready_pods=sum(pod.ready for pod in wanted.staying_pods),
+        weights=_weights(wanted, plan),
+        in_flight=_in_flight(wanted, plan),
+        fallback_revision=_fallback_revision(wanted, plan),
+        rolled_token=plan.fallback.token if plan.fallback and plan.replacement in BEGUN else "",
+        rollout=_rollout(wanted, plan),
     )
 
 
-def _with_verdict(wanted: Wanted, plan: Plan, time: str) -> Memory:
+def _with_verdict(wanted: Wanted, plan: Plan) -> Memory:
     """Records that a version is tried, rejected or stable."""
-    memory = wanted.memory
-    limit = wanted.spec.revision_history_limit
+    memory, time, limit = wanted.memory, format_time(wanted.now), wanted.spec.revision_history_limit
     if plan.rejection is not None:
         memory = history.rejected(memory, plan.rejection, wanted.generation, time)
     if plan.goal in (Goal.UPGRADE, Goal.WAIT):
@@ -114,53 +114,89 @@ def _progress(memory: Memory) -> tuple[object, ...]:
     return (*upgraded, memory.rolled_token, memory.accepted_generation)
 
 
-def _in_flight(plan: Plan) -> list[str]:
-    """Includes the upgrades that begin now, because the status is written before the agents get
-    their commands. Losing one of so many pods is harmless.
+def _in_flight(wanted: Wanted, plan: Plan) -> list[str]:
+    """Returns the UIDs of the pods whose upgrade has not ended yet. It includes those that begin
+    now, because the status is written before the commands. Losing one of so many is harmless."""
+    pods = plan.standings.at(*IN_FLIGHT) + lost_in_flight(wanted.memory, plan.standings)
+    # While its sandbox starts again, a pod's label may still name the new version although it boots
+    # the old one. It would count as done until its agent answers.
+    pods += [pod for pod in wanted.live_pods if not pod.runs and pod.uid in wanted.memory.in_flight]
+    for start in (action for action in plan.actions if isinstance(action, StartUpgrade)):
+        # Until its next try has begun, a pod reports the last failure, which would count again.
+        if not (start.pod.state is PodState.FAILED and start.pod.upgrade_to(start.target.revision)):
+            pods.append(start.pod)
+    return sorted({pod.uid for pod in pods})[:MAX_IN_FLIGHT]
 
-    A pod that tries a revision again is added when it has begun. Until then it reports the earlier
-    failure, which would count as a new one.
-    """
-    starts = (action for action in plan.actions if isinstance(action, StartUpgrade))
-    begun = {each.pod.uid for each in starts if not reports_failure(each.pod, each.target.revision)}
-    return sorted(begun.union(pods_in_flight(plan.memory, plan.standings)))[:MAX_IN_FLIGHT]
+
+def _fallback_revision(wanted: Wanted, plan: Plan) -> str:
+    """Returns the revision that new pods boot during a rolling update, or while the workload has no
+    pods. It is empty if they boot the stable one. It is written before the rolling update starts,
+    so that every new pod finds it."""
+    before, target = wanted.memory.fallback_revision, plan.target.revision
+    if plan.goal is Goal.KEEP:
+        return before
+    if target == wanted.memory.stable_revision:
+        return ""
+    # Steps and an analysis need pods of the stable revision to compare with.
+    is_empty = completion.is_scaled_to_zero(wanted) and not is_gated(wanted.spec)
+    # A pod that a user deletes gets the version, unless its successor has an earlier template.
+    is_manual = plan.replacement is Replacement.NEEDS_USER and not wanted.seen.workload.is_staged
+    is_next = is_empty or is_manual or plan.replacement is Replacement.DUE
+    rolls = plan.replacement in BEGUN or (is_next and plan.goal is Goal.UPGRADE)
+    # It stays until the revision is stable, because the workload may create pods at any time.
+    return target if rolls or before == target else ""
+
+
+def _rollout(wanted: Wanted, plan: Plan) -> Rollout:
+    """Includes the rolling update that begins now, because the status is written before it."""
+    workload, last = wanted.seen.workload, wanted.memory.rollout
+    for action in plan.actions:
+        if isinstance(action, StartRollingUpdate):
+            return rolling.begun(workload, last, action.token, wanted.now)
+        if isinstance(action, ReplaceMissed) and plan.fallback:
+            return missed_injection.begun(last, plan.fallback.token, wanted.now)
+    if missed_injection.has_helped(wanted):
+        return Rollout()
+    return rolling.current(workload, last, last.token)
+
+
+def _known_template(wanted: Wanted, plan: Plan, *, has_arrived: bool) -> str:
+    """A held template counts only when the pods have it: a person may end the hold before. For a
+    named version, an edit counts when it has rolled out, or when a version has failed with it."""
+    workload, before = wanted.seen.workload, plan.memory.known_template
+    if not wanted.follows_workload:
+        is_open = before and workload.rolling and plan.rejection is None
+        return before if is_open else workload.own_template_digest
+    is_held = wanted.release.holds_rollout and not has_arrived
+    return before if is_held else workload.template_digest
 
 
 def _image_version(wanted: Wanted) -> str:
     """Names the revision `image` by its tag. It has no name while pods get another image."""
     template = tag_of(wanted.app.image)
-    images = {pod.first_image for pod in wanted.pods if pod.first_image and not pod.is_ending}
-    tags = set(map(tag_of, images))
+    tags = set(map(tag_of, {pod.first_image for pod in wanted.staying_pods if pod.first_image}))
     if wanted.release.holds_rollout or not wanted.app.image:
         return tags.pop() if len(tags) == 1 else ""
     return template if tags <= {template} else ""
 
 
-def _weights(plan: Plan) -> Weights:
+def _weights(wanted: Wanted, plan: Plan) -> Weights:
     """Returns the route's weights if the operator controls one, and else the average of the pods.
     During and after a rollback, the new version is the rejected one."""
-    if plan.route is not None:
-        return Weights(stable=100 - plan.route, update=plan.route)
-    present = [(pod, found) for pod, found in plan.standings if found is not Standing.ABSENT]
-    if plan.goal in AFTER_REJECTION:
-        rejected = plan.rejection.revision if plan.rejection else plan.memory.rejected_revision
-        total = sum(_share(pod, rejected) for pod, found in present if found is not Standing.DONE)
-    else:
-        revision = plan.target.revision
-        total = sum(100 if found is Standing.DONE else _share(p, revision) for p, found in present)
-    update = total // len(present) if present else 0
+    update, standings = plan.route, plan.standings
+    if update is None:
+        done = 0 if plan.goal in AFTER_REJECTION else 100 * standings.number(Standing.DONE)
+        others = standings.without(Standing.DONE).present
+        total = done + sum(_share(pod, wanted.target.revision) for pod in others)
+        update = total // max(len(standings.present), 1)
     return Weights(stable=100 - update, update=update)
 
 
 def _share(pod: AssessedPod, revision: str) -> int:
     """Returns the percentage of the pod's new connections that the revision gets."""
-    if pod.agent is None:
-        return 0
-    progress = pod.agent.progress
-    if progress is not None and progress.state is PodState.HOLDING:
-        if progress.revision == revision:
-            return progress.weight
-        return 100 - progress.weight if pod.revision == revision else 0
-    if progress is not None and progress.state in AFTER_FLIP:
-        return 100 if progress.revision == revision else 0
+    if pod.state is PodState.HOLDING:
+        of_old = 100 - pod.weight if pod.revision == revision else 0
+        return pod.weight if pod.upgrade_to(revision) else of_old
+    if pod.state in AFTER_FLIP:
+        return 100 if pod.upgrade_to(revision) else 0
     return 100 if pod.ready and pod.revision == revision else 0

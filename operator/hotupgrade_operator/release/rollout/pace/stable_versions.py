@@ -12,7 +12,6 @@ from hotupgrade_api.resource_status import RememberedStatus
 from hotupgrade_api.restart import OF_TEMPLATE
 from hotupgrade_api.revision import program_of, restart_of
 from hotupgrade_operator.release.model.image_source import image_source, tag_of
-from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.revisions import REJECTED, STABLE, Target, entry
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.pods.standing import runs_its_image
@@ -60,28 +59,24 @@ def _is_revert(wanted: Wanted, target: Target, digest: str) -> bool:
     return any((p.origin, p.image_digest) == (target.image, digest) for p in wanted.pods)
 
 
-def with_stable_image(wanted: Wanted, upgraded: bool) -> Memory:
-    """Records the followed image that every pod runs. The history is not enough: it has no entry
-    for an image that came with new pods. upgraded: whether every pod runs the spec's revision."""
-    memory = wanted.memory
+def next_stable_images(wanted: Wanted, *, upgraded: bool) -> list[StableImage]:
+    """Adds the followed image that every pod runs. The history is not enough: it has no entry for
+    an image that came with new pods. upgraded: whether every pod runs the spec's revision."""
+    known, workload = wanted.memory.stable_images, wanted.seen.workload
     if upgraded and wanted.followed_image:
         ref, digests = wanted.followed_image, [image_digest(wanted.image.image)]
-    elif wanted.follows_workload and program_of(memory.stable_revision) == IMAGE_REVISION:
-        ref, digests = _own_image(wanted)
+    elif ref := _own_image(wanted):
+        digests = [pod.image_digest for pod in wanted.staying_pods]
     else:
-        return memory
-    if not digests:
-        return memory
-    known, workload = memory.stable_images, wanted.seen.workload
+        return known
     # Nodes may report different digests of one image, so the first one stays.
     is_last = known and known[-1].ref == ref and known[-1].digest in digests
     last = known[-1] if is_last else StableImage(ref=ref, digest=digests[0])
     has_template = not (wanted.release.holds_rollout or workload.rolling)
     if has_template and OF_TEMPLATE & {*wanted.spec.restart_on}:
         last = replace(last, settings=workload.settings_digest)
-    images = [*(each for each in known if each.ref != ref), last]
     most = max(wanted.spec.revision_history_limit, 1) + 1  # `undo` needs the one before
-    return replace(memory, stable_images=images[-most:])
+    return [*(each for each in known if each.ref != ref), last][-most:]
 
 
 def stable_revisions(memory: RememberedStatus) -> list[StableVersion]:
@@ -116,15 +111,15 @@ def named(versions: list[StableVersion], name: str) -> StableVersion:
     raise LookupError(f"{name[:80]!r} is no version that was stable: {choice}")
 
 
-def _own_image(wanted: Wanted) -> tuple[str, list[str]]:
-    """Returns the image that every pod was created with and is ready with, and its digests. Both
-    are empty while the workload replaces pods, and for an image whose rollout is held."""
-    pods = [pod for pod in wanted.pods if not pod.is_ending]
-    hold = wanted.seen.workload.hold.record
+def _own_image(wanted: Wanted) -> str:
+    """Returns the followed image that every pod was created with and is ready with. It is empty
+    while the workload replaces pods, and for an image whose rollout is held."""
+    pods, hold = wanted.staying_pods, wanted.seen.workload.hold.record
+    is_stable = program_of(wanted.memory.stable_revision) == IMAGE_REVISION
+    if wanted.seen.workload.rolling or not (pods and is_stable and wanted.follows_workload):
+        return ""
     if hold and any(pod.origin != hold.good_image for pod in pods):
-        return "", []  # it would skip its steps, only because the other pods are missing
-    refs = {pod.agent.base.image if pod.agent and pod.ready else "" for pod in pods}
-    if wanted.seen.workload.rolling or len(refs) != 1 or "" in refs:
-        return "", []
-    ref = refs.pop()
-    return (ref, [pod.image_digest for pod in pods]) if runs_its_image(pods[0], ref) else ("", [])
+        return ""  # it would skip its steps, only because the other pods are missing
+    ref = pods[0].base_image
+    all_have_it = all(pod.ready and pod.base_image == ref for pod in pods)
+    return ref if all_have_it and runs_its_image(pods[0], ref) else ""

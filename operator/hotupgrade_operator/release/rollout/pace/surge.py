@@ -22,7 +22,7 @@ from hotupgrade_operator.release.model.actions import (
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.pods.identity import keeps_connections
 from hotupgrade_operator.release.pods.standing import IN_FLIGHT, Standing, Standings, holds_process
-from hotupgrade_operator.release.rollout.pace.pod_counts import flipped, weight_of
+from hotupgrade_operator.release.rollout.pace.step_share import flipped, weight_of
 
 SLOW_START_MS = 1000
 POD_START_SECONDS = 1  # what a new pod needs besides the app's start and its probe

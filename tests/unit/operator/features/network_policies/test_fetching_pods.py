@@ -35,14 +35,12 @@ def running(state: PodState) -> PodObservation:
 
 
 def names(observed: Observation, booting: frozenset[str] = NONE) -> frozenset[str]:
-    return fetching_pods(
-        find_wanted(observed, NOW), make_plan(find_wanted(observed, NOW), NOW), booting
-    )
+    return fetching_pods(find_wanted(observed, NOW), make_plan(find_wanted(observed, NOW)), booting)
 
 
 def test_pod_counts_as_fetching_from_its_command_on() -> None:
     observed = seen(pod("web-1"), pod("web-2"), strategy=Strategy(max_concurrent=1))
-    assert names(observed) == starting_pods(make_plan(find_wanted(observed, NOW), NOW)) == {"web-1"}
+    assert names(observed) == starting_pods(make_plan(find_wanted(observed, NOW))) == {"web-1"}
 
 
 @pytest.mark.parametrize(
@@ -83,6 +81,6 @@ def test_new_pod_fetches_if_it_boots_an_artifact() -> None:
 
 def test_rollback_does_not_wait_for_the_network() -> None:
     observed = seen(pod("web-1"))
-    made = make_plan(find_wanted(observed, NOW), NOW)
+    made = make_plan(find_wanted(observed, NOW))
     assert starting_pods(made)
     assert starting_pods(replace(made, goal=Goal.ROLL_BACK)) == NONE

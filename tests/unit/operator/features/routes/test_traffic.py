@@ -10,7 +10,7 @@ from hotupgrade_api.resource_status import Phase
 from hotupgrade_api.revision import revision_of
 from hotupgrade_api.strategy import Step, Strategy
 from hotupgrade_operator.release.model.features import CANARY, STABLE
-from hotupgrade_operator.release.rollout.pace import route_state
+from hotupgrade_operator.release.rollout.pace.step_share import route_has_weight
 from tests.worlds.gateway_world import gateway_world
 from tests.worlds.mesh_world import mesh_world
 from tests.worlds.routed_world import RoutedWorld
@@ -70,9 +70,9 @@ def test_step_is_reached_if_scaling_down_left_only_new_pods(make: Make) -> None:
     routed.until(lambda: routed.weights() == [0, 100])
     routed.look()
     seen = routed.world.wanted.seen
-    assert not route_state.has_weight(seen, 50)
+    assert not route_has_weight(seen, 50)
     new = tuple(p for p in seen.pods if p.revision_label == revision_of(GOOD))
-    assert route_state.has_weight(replace(seen, pods=new), 50)
+    assert route_has_weight(replace(seen, pods=new), 50)
 
 
 @pytest.mark.parametrize("weight", [10, 100])

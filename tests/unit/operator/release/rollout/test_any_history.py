@@ -94,7 +94,7 @@ class Histories(RuleBasedStateMachine):
     def operator_is_killed(self, actions: int, written: bool) -> None:
         """Before the status was written, or after so many actions."""
         if not written:
-            make_plan(self.world.wanted, self.world.now)
+            make_plan(self.world.wanted)
             return
         made = self.world.decide()
         self.check(made)

@@ -80,7 +80,7 @@ def test_operator_restarted_between_any_two_actions_continues(killed_after: int)
     w = world(GOOD)
     carried = 0
     for _ in range(50):
-        made = make_plan(w.wanted, w.now)
+        made = make_plan(w.wanted)
         if carried + len(made.actions) > killed_after:
             for action in made.actions[: killed_after - carried]:
                 w.carry_out(action)  # and then it was killed: no status was written
@@ -164,7 +164,7 @@ def test_recreated_hot_upgrade_ignores_old_failures() -> None:
     assert w.condition("Ready") == ("False", "ProbeFailed")
     w.seen = replace(w.seen, uid="another-uid", status=HotUpgradeStatus(), spec=spec(GOOD))
     tried = replace(w.seen, spec=spec(BAD))
-    assert make_plan(find_wanted(tried, w.now), w.now).rejection is None
+    assert make_plan(find_wanted(tried, w.now)).rejection is None
 
 
 def test_unreadable_spec_is_refused_with_the_reason() -> None:

@@ -190,8 +190,8 @@ def test_impossible_request_is_refused_with_the_reason(make: object, verb: str, 
     assert callable(make)
     w: World = make()
     w.request(f"{verb}/1")
-    made = make_plan(w.wanted, w.now)
-    after = describe(settle(w.wanted, made, w.now))
+    made = make_plan(w.wanted)
+    after = describe(settle(w.wanted, made))
     assert made.request is not None
     assert why in made.request.refused
     told = [e for e in events(w.seen, after, made) if e.reason == "RequestRefused"]

@@ -84,7 +84,7 @@ def test_app_is_not_down_while_its_pods_without_the_label_serve() -> None:
         workload = Workload(rolling=True, replicas=2, created_pods=3, ready_pods=count)
         seen = replace(w.seen, workload=workload, unreadable="spec.command is missing")
         wanted = find_wanted(seen, w.now)
-        w.write(describe(settle(wanted, make_plan(wanted, w.now), w.now)))
+        w.write(describe(settle(wanted, make_plan(wanted))))
 
     with_ready_pods(2)
     assert w.condition("Stalled")[0] == "True"

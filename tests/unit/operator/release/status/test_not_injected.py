@@ -19,13 +19,13 @@ def test_reason_becomes_a_condition_and_one_warning_event() -> None:
             w.find("web-1"), injected=False, agent=None, refused="set its command"
         )
     )
-    made = make_plan(w.wanted, NOW)
-    after = describe(settle(w.wanted, made, NOW))
+    made = make_plan(w.wanted)
+    after = describe(settle(w.wanted, made))
     degraded = next(c for c in after.conditions if c.type == "Degraded")
     assert (degraded.status, degraded.reason) == ("True", "NotInjected")
     (event,) = (e for e in events(w.seen, after, made) if e.reason == "NotInjected")
     assert event.warning
     assert "web-1: set its command" in event.message
     wanted = find_wanted(replace(w.seen, status=after), NOW)
-    again = describe(settle(wanted, make_plan(wanted, NOW), NOW))
+    again = describe(settle(wanted, make_plan(wanted)))
     assert not [e for e in events(wanted.seen, again, made) if e.reason == "NotInjected"]

@@ -88,7 +88,7 @@ def test_status_does_not_change_with_time_alone() -> None:
         w.put(msgspec.structs.replace(found, runs=False, agent=None))
     w.reconcile()
     w.now += timedelta(minutes=1)
-    later = describe(settle(w.wanted, make_plan(w.wanted, w.now), w.now))
+    later = describe(settle(w.wanted, make_plan(w.wanted)))
     assert later == w.seen.status
 
 

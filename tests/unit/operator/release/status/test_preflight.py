@@ -35,7 +35,7 @@ from hotupgrade_operator.release.model.features import NetworkCondition
 from hotupgrade_operator.release.rollout.outcome.settle import settle
 from hotupgrade_operator.release.status.describe import describe
 from tests.worlds.examples import with_defaults_since
-from tests.worlds.world import GOOD, NOW, World, spec, world
+from tests.worlds.world import GOOD, World, spec, world
 
 MIB = 1 << 20
 HOT_ONLY = Strategy(type=StrategyType.HOT_ONLY)
@@ -325,8 +325,8 @@ def test_unusable_liveness_probe_is_a_warning_even_if_health_is_set() -> None:
 )
 def test_network_condition_becomes_a_finding(fact: NetworkCondition, level: str) -> None:
     w = world(GOOD)
-    made = replace(make_plan(w.wanted, NOW), network=fact)
-    after = describe(settle(w.wanted, made, NOW))
+    made = replace(make_plan(w.wanted), network=fact)
+    after = describe(settle(w.wanted, made))
     assert [f.level for f in after.preflight if f.check == "NetworkPolicies"] == [level]
 
 

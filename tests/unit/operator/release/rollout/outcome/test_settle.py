@@ -19,7 +19,7 @@ from tests.worlds.world import BAD, GOOD, world
 def test_status_stores_the_settled_memory_unchanged(artifact):
     w = world(artifact)
     for _ in range(12):
-        outcome = settle(w.wanted, make_plan(w.wanted, w.now), w.now)
+        outcome = settle(w.wanted, make_plan(w.wanted))
         stored = Memory.of(describe(outcome)).written_to(HotUpgradeStatus())
         assert stored == outcome.wanted.memory.written_to(HotUpgradeStatus())
         w.reconcile()
@@ -30,12 +30,12 @@ def test_status_stores_the_settled_memory_unchanged(artifact):
 def test_upgrade_is_not_complete_before_its_version_is_stable():
     w = world(GOOD)
     for _ in range(20):
-        if (made := make_plan(w.wanted, w.now)).proven:
+        if (made := make_plan(w.wanted)).proven:
             break
         w.reconcile()
         w.finish()
-    assert settle(w.wanted, made, w.now).is_complete
-    assert not settle(w.wanted, replace(made, proven=None), w.now).is_complete
+    assert settle(w.wanted, made).is_complete
+    assert not settle(w.wanted, replace(made, proven=None)).is_complete
 
 
 def test_rolling_update_has_begun_before_it_is_requested():

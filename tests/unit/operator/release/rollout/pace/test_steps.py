@@ -125,7 +125,7 @@ def test_operator_restarted_between_any_two_actions_continues(killed_after: int)
         w = stepwise(set_pods(1), pause(10), set_weight(50), set_pods(3), pause(10))
         carried, killed = 0, False
         for _ in range(60):
-            made = make_plan(w.wanted, w.now)
+            made = make_plan(w.wanted)
             if not killed and carried + len(made.actions) > killed_after:
                 killed = True
                 before = w.seen.status
