@@ -23,7 +23,7 @@ from hotupgrade_operator.admission.injection.boot_config import (
 )
 from hotupgrade_operator.admission.injection.inputs import NO_RESTART, Injection
 from hotupgrade_operator.admission.predecessor import Predecessor, is_awaited, why_not_yet
-from hotupgrade_operator.admission.url_tokens import without_tokens
+from hotupgrade_operator.admission.url_tokens import without_logins, without_tokens
 from hotupgrade_operator.clients.api.call import ApiError, api_call
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.features.analysis.validation import analysis_problem
@@ -102,28 +102,28 @@ class InjectionReader:
         token = token_of_template(pod)
         restored = lost_version(noted, status, name, token, image) if noted else None
         ref = found.spec.workload_ref
-        return replace(
+        found = replace(
             found,
-            boot=await self._for_caller(restored or found.boot, namespace, pod),
+            boot=restored or found.boot,
             without_owner=restored is None and None in owners,
             adopted=adopted or frozenset(),
             not_member=adopted is not None and not eligibility.is_member(pod, ref, adopted),
             stop_first=not planned.may_overlap,
             predecessor=ending if planned.rules.recreates and not planned.may_overlap else "",
         )
+        return await self._for_caller(found, namespace, pod)
 
-    async def _for_caller(
-        self, boot: BootConfig, namespace: str, pod: dict[str, Any]
-    ) -> BootConfig:
+    async def _for_caller(self, whole: Injection, namespace: str, pod: dict[str, Any]) -> Injection:
         """See url_tokens.py."""
-        public, named = without_tokens(boot), workloads_of(pod["metadata"])
-        if public == boot or not named:
+        boot, proxies = without_tokens(whole.boot), without_logins(whole.proxies)
+        public, named = replace(whole, boot=boot, proxies=proxies), workloads_of(pod["metadata"])
+        if public == whole or not named:
             return public
         ref = named[-1]
         read = partial(self._cluster.workloads.read_uncached, namespace, ref)
         owner = await self._read(("owner", namespace, ref.kind, ref.name), read)
         uids = [each.get("uid") for each in pod["metadata"]["ownerReferences"]]
-        return boot if owner and owner.uid and owner.uid in uids else public
+        return whole if owner and owner.uid and owner.uid in uids else public
 
     async def _ending_pod(self, key: ObjectKey, spec: WrittenSpec, status: HotUpgradeStatus) -> str:
         """Returns why a pod that stops first must wait for it."""

@@ -1,15 +1,22 @@
-"""Keeps the token in an artifact's URL from everybody but the API server.
+"""Keeps the token in an artifact's URL, and a proxy's password, from everybody but the API server.
 
 API servers do not identify themselves to a webhook, so any client in the cluster can ask for a
 pod's injection. But a real pod names the UID of its controller. A client can only know that if it
 may read the namespace's workloads, and those record the URL anyway. Any other pod gets the URL
-without its query. If it cannot fetch that, the operator gives its agent the whole URL.
+without its query. If it cannot fetch that, the operator gives its agent the whole URL. It
+also gets the proxies without their login.
 """
+
+import dataclasses
+import re
 
 from msgspec.structs import replace
 
 from hotupgrade_api.artifact import HttpSource, Source
 from hotupgrade_api.boot_config import BootConfig
+from hotupgrade_api.proxies import Proxies
+
+LOGIN = re.compile(r"[^/]*@")
 
 
 def without_tokens(config: BootConfig) -> BootConfig:
@@ -22,6 +29,11 @@ def without_tokens(config: BootConfig) -> BootConfig:
         for name, file in artifact.platforms.items()
     }
     return replace(config, artifact=replace(artifact, source=source, platforms=platforms))
+
+
+def without_logins(proxies: Proxies) -> Proxies:
+    http, https = (LOGIN.sub("", url) for url in (proxies.http, proxies.https))
+    return dataclasses.replace(proxies, http=http, https=https)
 
 
 def _without_query(source: Source) -> Source:

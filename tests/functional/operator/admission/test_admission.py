@@ -298,8 +298,9 @@ PRESIGNED = {"source": {"http": {"url": "https://files.test/web?token=kept"}}, "
 
 
 @pytest.mark.parametrize("artifact", [PRESIGNED, {"platforms": {"linux/amd64": PRESIGNED}}])
-async def test_token_in_a_url_goes_only_to_a_caller_that_knows_the_controller(artifact) -> None:
-    async with webhook() as asked:
+async def test_tokens_go_only_to_a_caller_that_knows_the_controller(artifact) -> None:
+    proxies = {"AGENT_HTTP_PROXY": "me:hidden@one:1", "AGENT_HTTPS_PROXY": "http://me:h@dden@two:2"}
+    async with webhook(**proxies) as asked:
         ref = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "web"}
         revision = revision_of(msgspec.convert(artifact, Artifact))
         history = [{"revision": revision, "artifact": artifact, "result": "Stable"}]
@@ -315,7 +316,14 @@ async def test_token_in_a_url_goes_only_to_a_caller_that_knows_the_controller(ar
             made["metadata"]["ownerReferences"] = owners
             return json.dumps(values(await asked.review(made)))
 
-        assert "/web?token=kept" in await answer(stored["metadata"]["uid"])
+        known = await answer(stored["metadata"]["uid"])
+        assert all(each in known for each in ("/web?token=kept", *proxies.values()))
         for guess in (await answer(), await answer(""), await answer("another")):
             assert "https://files.test/web" in guess
-            assert "token=kept" not in guess
+            assert '"one:1"' in guess and '"http://two:2"' in guess
+            assert "token=kept" not in guess and "dden" not in guess
+
+
+async def test_password_of_a_proxy_is_kept_from_a_caller_who_names_no_hot_upgrade() -> None:
+    async with webhook(AGENT_HTTPS_PROXY="http://me:hidden@proxy:3128") as asked:
+        assert "hidden" not in json.dumps(values(await asked.review(pod())))
