@@ -171,9 +171,9 @@ CURES: dict[Id, Cures] = {
         )
     },
     Id.UNKNOWN_STOP_SIGNAL: {
-        "The image's stop signal is unknown. Without `images.enabled`, this applies to an image or "
-        "a program that is named like nginx, OpenResty, Kong, PHP, WordPress, Apache, HAProxy or "
-        "PostgreSQL.": "Set `handoff.stopSignal`."
+        "The image's stop signal is unknown. Without `images.enabled`, this applies if the "
+        "program's [handlers or name](rules.md#command-and-stop-signal) suggest another one than "
+        "SIGTERM.": "Set `handoff.stopSignal`."
     },
     Id.SCTP_PORT: {"The app has an SCTP port.": "There is none."},
     Id.UNUSABLE_PROBE: {
@@ -204,9 +204,9 @@ CURES: dict[Id, Cures] = {
         )
     },
     Id.OWN_TLS: {
-        "Side by side: the app has a `preStop` sleep, and a probe with HTTPS or a port such as "
-        "443, 9443 or `https`. Connections with TLS cannot move, so the pod must leave its "
-        "Services before the stop.": (
+        "Side by side: the app has a `preStop` sleep, and a port that answers a TLS handshake, or "
+        "has a probe with HTTPS, or a number or name such as 443 or `https`. Connections with TLS "
+        "cannot move, so the pod must leave its Services before the stop.": (
             "Let a proxy end TLS. If the clients repeat a failed request, set "
             "`handoff.keptConnections: Leave`."
         )
@@ -457,9 +457,11 @@ def tables() -> str:
     sections["When a pod gets the image"] = dict.fromkeys(
         of_images, (Cause.REQUIRES_RESTART.value,)
     )
-    sections["In a running pod"] = {
-        cause: (reason.value,) for rows in table.POD_CHECKS.values() for _, cause, reason in rows
-    }
+    of_running = sections["In a running pod"] = {}
+    for _, cause, reason in (row for rows in table.POD_CHECKS.values() for row in rows):
+        # An ID has one anchor, also if a manifest can show the same cause.
+        section = next((each for each in sections.values() if cause in each), of_running)
+        section[cause] = (*section.get(cause, ()), reason.value)
     sections["Other causes"] = OTHERS
     reasons = {cause: each for rows in sections.values() for cause, each in rows.items()}
     stops = "".join(

@@ -127,6 +127,7 @@ class UpgradeCommand(TargetedCommand, frozen=True, kw_only=True):
     dark_probe_seconds: Annotated[float, msgspec.Meta(gt=0, le=60)] | None = None
     configuration: Configuration | None = None  # None: no restart is known
     stop_delay_seconds: Seconds = 0  # the sleep of the container's preStop hook
+    finds_stop_signal: bool = False  # that of `handoff` is only a default: see LauncherHandoff
     drains_at_flip: bool = False  # the old process is not kept, because other pods wait for its end
     # An old process with users waits for its Turn, which lasts so long after its end. None: it
     # does not wait.
@@ -290,6 +291,7 @@ class Progress(Wire, frozen=True, kw_only=True):
     stop_first: StopProgress | None = None  # None: the two processes overlap
     interrupted: bool = False  # its container restarted, so the version may not be the cause
     locked: bool = False  # the app holds a lock in a volume, so it must stop first
+    ends_tls: bool = False  # it has failed because the app ends TLS, and has a preStop sleep
     failures: int = 0  # of a recovery: how often its revision has failed in this pod
     # The ephemeral containers that it waits for: init_run.py.
     awaits_init: Annotated[list[LabelValue], msgspec.Meta(max_length=100)] = []

@@ -74,6 +74,7 @@ class LauncherHandoff(Wire, frozen=True, kw_only=True):
     stop_signal: str = "SIGTERM"
     kept_connections: KeptConnections = KeptConnections.LEAVE
     shorten_gap: bool = False  # stop first: idle connections are ended after the stop signal
+    finds_stop_signal: bool = False  # a process that would die of SIGTERM gets one that it handles
 
 
 class StatusCommand(Wire, frozen=True, kw_only=True, tag_field="command", tag="status"):

@@ -245,6 +245,8 @@ class LauncherStatus(Wire, frozen=True, kw_only=True):
     upgrade: UpgradeStatus | None = None  # the last one
     beside: list[UpgradeStatus] = []  # others that were not finished when it started
     locked_file: str = ""  # in a volume, kept locked by the serving process; only for `findLock`
+    # Between upgrades: the serving process handles it, so it may be the image's STOPSIGNAL.
+    other_stop_signal: Annotated[str, msgspec.Meta(max_length=16)] = ""
     memory_bytes: Bytes = 0
     memory_limit_bytes: Bytes = 0
     pairing: Pairing | None = None  # None: the pod has no twin

@@ -109,6 +109,7 @@ MESSAGES: dict[str, msgspec.Struct] = {
             stop_signal="SIGQUIT",
             kept_connections=KeptConnections.MOVE,
             shorten_gap=True,
+            finds_stop_signal=True,
         ),
         auto_promote=True,
         ignore_memory=True,

@@ -26,7 +26,7 @@ from hotupgrade_api.json_input import decode
 from hotupgrade_kubectl.client.busy_server import pause_before_repeat
 from hotupgrade_kubectl.client.proxy import is_loopback
 from hotupgrade_kubectl.command_failed import CommandFailed
-from hotupgrade_operator.for_plugin.objects import repository_of, tag_of
+from hotupgrade_operator.for_plugin.objects import SIGNALS, repository_of, tag_of
 
 T = TypeVar("T")
 
@@ -39,6 +39,9 @@ MANIFESTS = (
     "application/vnd.docker.distribution.manifest.list.v2+json",
     "application/vnd.docker.distribution.manifest.v2+json",
 )
+# Those of Linux, whatever system the plugin runs on.
+SIGNAL_NUMBERS = {"1": "HUP", "2": "INT", "3": "QUIT", "9": "KILL", "10": "USR1", "12": "USR2"}
+SIGNAL_NUMBERS |= {"15": "TERM", "28": "WINCH", "30": "PWR", "37": "RTMIN+3"}
 DENIED = (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN)
 # Azure's registry, which gives out identity tokens, takes one as the password of this user.
 TOKEN_USER = "00000000-0000-0000-0000-000000000000"  # noqa: S105  (no secret)
@@ -71,6 +74,7 @@ class Manifest(msgspec.Struct, frozen=True):
 class _Process(msgspec.Struct, frozen=True, rename="pascal"):
     entrypoint: list[str] | None = None
     cmd: list[str] | None = None
+    stop_signal: str | None = None
 
 
 class Configuration(msgspec.Struct, frozen=True):
@@ -80,7 +84,16 @@ class Configuration(msgspec.Struct, frozen=True):
         process = self.config or _Process()
         # `ENTRYPOINT [""]` resets that of the base image.
         entrypoint = [] if process.entrypoint == [""] else process.entrypoint or []
-        return ImageConfig(ref=ref, entrypoint=entrypoint, cmd=process.cmd or [])
+        signal = _signal_name(process.stop_signal or "")
+        return ImageConfig(
+            ref=ref, entrypoint=entrypoint, cmd=process.cmd or [], stop_signal=signal
+        )
+
+
+def _signal_name(text: str) -> str:
+    """A runtime also takes a number, and a name without SIG. Empty if a spec cannot name it."""
+    name = SIGNAL_NUMBERS.get(text, text).upper().removeprefix("SIG")
+    return SIGNALS.get(f"SIG{name}", "")
 
 
 class CannotReadImage(CommandFailed):

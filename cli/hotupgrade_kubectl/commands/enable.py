@@ -109,7 +109,9 @@ async def enable(cluster: Cluster, console: Console, errors: Console, asked: Ena
         lines = _explain(workload, changes, NO_STATUS, whole_images=whole_images)
         found = changes.planned(changes.spec, workload, whole_images)
         spec = found.facts.spec
-        before = changes.stored and changes.planned(changes.stored, workload, whole_images)
+        # Only a followed image gets a twin. Another spec may have lacked its command until now.
+        followed = changes.stored if objects.follows_workload(spec.artifact) else None
+        before = followed and changes.planned(followed, workload, whole_images)
         await _check_autoscalers(cluster, console, asked, found, name=changes.name, workload=whole)
         if not asked.dry_run:
             status = await _write(cluster, errors, asked, changes)
@@ -185,6 +187,7 @@ async def _find_changes(
             config = await _image_config(template, app)
             wanted["command"] = config.command(bool(app.args))
             notes[ANNOTATION_COMMAND_FROM] = msgspec.json.encode(config).decode()
+            spec = enabling.with_stop_signal(spec, app, config.stop_signal)
     if asked.scope:
         wanted["artifact"] = enabling.with_scope(spec.get("artifact"), asked.scope)
     if asked.overlap:

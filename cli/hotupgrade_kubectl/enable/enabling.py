@@ -142,6 +142,15 @@ def with_overlap(spec: Object, overlap: Overlap) -> Object:
     return {**spec.get("handoff", {}), "overlap": overlap.value}
 
 
+def with_stop_signal(spec: Object, app: objects.Container, of_image: str) -> Object:
+    """Writes the image's STOPSIGNAL for a named version, whose chart may not inspect images. For a
+    followed one, the operator asks each image."""
+    artifact = msgspec.convert(spec.get("artifact"), Artifact | None)
+    if not of_image or app.lifecycle.stop_signal or objects.follows_workload(artifact):
+        return spec
+    return {**spec, "handoff": {"stopSignal": of_image, **spec.get("handoff", {})}}
+
+
 def labelled(workload: Object, name: str) -> Object:
     """The workload as a manifest, with the label in its pod template."""
     before, template = workload["metadata"], workload["spec"]["template"]

@@ -24,6 +24,7 @@ from hotupgrade_operator.objects.kube.workload_kind import (
 from hotupgrade_operator.objects.records import data_version
 from hotupgrade_operator.objects.records.hold import HoldState
 from hotupgrade_operator.objects.records.injection_record import read_record
+from hotupgrade_operator.objects.records.inspection import SIGNALS
 from hotupgrade_operator.objects.template_image import HARMLESS_LABELS
 from hotupgrade_operator.objects.workload import Claim, Workload
 from hotupgrade_operator.objects.workload_reader import read_workload

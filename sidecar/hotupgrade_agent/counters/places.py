@@ -4,7 +4,6 @@ from collections.abc import Iterable, Sequence
 
 from msgspec.structs import replace
 
-from hotupgrade_api.agent_messages import HealthDefault
 from hotupgrade_api.health import Health
 from hotupgrade_api.launcher_status import ProcessGeneration
 from hotupgrade_api.request_counts import (
@@ -16,11 +15,6 @@ from hotupgrade_api.request_counts import (
 
 # A probe's path shows the framework: Spring Boot, or Quarkus.
 PATHS_OF_FRAMEWORKS = {"/actuator/": "/actuator/prometheus", "/q/": "/q/metrics"}
-
-
-def probes_of(wanted: Health, default: HealthDefault) -> list[Health]:
-    every = (wanted, default.health, default.liveness, default.startup.probe)
-    return [each for each in every if each]
 
 
 def places(

@@ -12,6 +12,7 @@ from hotupgrade_agent.launcher.client import (
     LauncherUnreachable,
     serving_revision,
 )
+from hotupgrade_agent.probe.checks import probes_of
 from hotupgrade_agent.settings import Settings
 from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_api.artifact import IMAGE_REVISION
@@ -77,11 +78,11 @@ class AppMetrics:
         upgrade_id, reader = journal.command.id if journal else "", self._reader
         if reader is None or (reader.upgrade_id, reader.search) != (upgrade_id, search):
             # Imported here: an agent that has had no release needs no memory for it.
-            from hotupgrade_agent.counters import places, scrape  # noqa: PLC0415
+            from hotupgrade_agent.counters import scrape  # noqa: PLC0415
             from hotupgrade_agent.counters.reader import Reader  # noqa: PLC0415
 
             health = journal.command.health if journal else search.health
-            probes = places.probes_of(health, self._settings.default_health)
+            probes = probes_of(health, self._settings.default_health)
             pod_ip = self._settings.pod_ip
             reader = Reader(upgrade_id, search, probes, pod_ip, self._scrape or scrape.scrape)
             if self._reading:

@@ -63,7 +63,7 @@ class Driver:
         self._init = InitSteps(upgrade, store)
         self._fetch = FetchStep(upgrade, store, health, outbound, configuration, self._init)
         self._health = HealthSteps(upgrade, launcher, health)
-        self._process = ProcessSteps(upgrade, launcher, store, health.startup, configuration)
+        self._process = ProcessSteps(upgrade, launcher, store, health.default, configuration)
         self._stop_first = StopFirstSteps(upgrade, launcher, store, self._process, self._health)
         self._twin: TwinSteps | None = None
         self._inherited = upgrade.journal.command.id if upgrade.journal else ""

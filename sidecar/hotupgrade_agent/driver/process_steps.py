@@ -16,6 +16,8 @@ from hotupgrade_agent.launcher.client import (
     LauncherUnreachable,
     running_revisions,
 )
+from hotupgrade_agent.probe import own_tls
+from hotupgrade_agent.probe.checks import probes_of
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.stored_settings import is_lost
 from hotupgrade_agent.upgrade import events, old_process, stop_first
@@ -24,8 +26,7 @@ from hotupgrade_agent.upgrade.failure import Failed, check_base, check_image, co
 from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_agent.upgrade.next_action import next_action, serving_process, unfinished_upgrade
 from hotupgrade_agent.upgrade.start_times import first_listener_due, listen_timeout, new_process
-from hotupgrade_api.agent_messages import FailureReason, Turn
-from hotupgrade_api.health import Startup
+from hotupgrade_api.agent_messages import FailureReason, HealthDefault, Turn
 from hotupgrade_api.launcher_commands import (
     LauncherMetrics,
     PromoteCommand,
@@ -36,6 +37,7 @@ from hotupgrade_api.launcher_commands import (
     WeightCommand,
 )
 from hotupgrade_api.launcher_status import LauncherStatus, ProcessState, UpgradeState
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.store_records import RevisionRecord
 
 log = logging.getLogger("hotupgrade.agent")
@@ -49,18 +51,20 @@ class ProcessSteps:
     upgrade: PodUpgrade
     launcher: Launcher
     store: Store
-    startup: Startup
+    default: HealthDefault
     configuration: ConfigurationStep
 
     async def start(self, journal: Journal, status: LauncherStatus) -> Event:
         command = journal.command
         check_image(command.expected_base, status.base)
         if command.stop_first is None:
-            await self._await_listener(journal, status)
+            status = await self._await_listener(journal, status)
         if command.stop_first is None and command.handoff.checks_overlap:
             found = await self.launcher.call(StatusCommand(find_lock=True))
             if found.locked_file:
                 return events.LockFound(found.locked_file)
+        if command.stop_first is None and (port := await self._port_with_tls(journal, status)):
+            return events.TlsFound(port)
         await self.upgrade.apply(Fact.STARTING, journal)
         await self.end_other(status, command.id)
         journal, record = self.upgrade.latest(journal), self.store.revision(command.revision)
@@ -91,21 +95,31 @@ class ProcessSteps:
 
     def start_command(self, journal: Journal, record: RevisionRecord | None) -> StartCommand:
         """Raises Failed."""
-        timeout = listen_timeout(journal.command.handoff, self.startup)
+        timeout = listen_timeout(journal.command.handoff, self.default.startup)
         if record is not None and is_lost(record.program.settings):
             program = msgspec.structs.replace(record.program, settings=None)
             record = msgspec.structs.replace(record, program=program)
         configuration = self.configuration.for_launcher(journal, record)
         return commands.start(journal, record, self.store.root, timeout, configuration)
 
-    async def _await_listener(self, journal: Journal, status: LauncherStatus) -> None:
+    async def _await_listener(self, journal: Journal, status: LauncherStatus) -> LauncherStatus:
         """Waits while the app is starting, so that the launcher can tell whether it has a listener.
         An app that crashes is not waited for again."""
-        seconds, clock = listen_timeout(journal.command.handoff, self.startup), self.upgrade.clock
+        seconds = listen_timeout(journal.command.handoff, self.default.startup)
+        clock = self.upgrade.clock
         end = monotonic() + first_listener_due(status, seconds, clock())
         while monotonic() < end and first_listener_due(status, seconds, clock()):
             await self.upgrade.sleep(LISTENER_INTERVAL_SECONDS, journal)
             status = await self.launcher.status()
+        return status
+
+    async def _port_with_tls(self, journal: Journal, status: LauncherStatus) -> int | None:
+        """Asks only before the start: later, a restarted agent must not end the upgrade."""
+        process, command = serving_process(status), journal.command
+        if process is None or journal.progress.state is not PodState.STAGED:
+            return None
+        probes = probes_of(command.health, self.default)
+        return await own_tls.port_with_tls(own_tls.ports_to_ask(command, probes, process), process)
 
     async def set_weight(self, journal: Journal, metrics: LauncherMetrics | None) -> Event:
         weight = journal.weight

@@ -56,6 +56,7 @@ def start(
             stop_signal=handoff.stop_signal,
             kept_connections=handoff.kept_connections,
             shorten_gap=shortens_gap(journal),
+            finds_stop_signal=command.finds_stop_signal,
         ),
         identify_program=program is not None and command.expected_base is not None,
         ignore_memory=handoff.resources is HandoffResources.IGNORE,

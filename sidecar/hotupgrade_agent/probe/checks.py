@@ -71,6 +71,11 @@ def checks(wanted: Health, default: HealthDefault, status: LauncherStatus) -> tu
     return tuple(filter(None, found))
 
 
+def probes_of(wanted: Health, default: HealthDefault) -> list[Health]:
+    every = (wanted, default.health, default.liveness, default.startup.probe)
+    return [each for each in every if each]
+
+
 def without_repeated_commands(found: tuple[Check, ...]) -> list[Check]:
     """Readiness and liveness often have the same command. Two at once slow each other down."""
     keys = [(each.health.exec, each.health.timeout_seconds) for each in found]

@@ -68,6 +68,10 @@ class LockFound(Struct, frozen=True):
     file: str
 
 
+class TlsFound(Struct, frozen=True):
+    port: int
+
+
 class ProbePassed(Struct, frozen=True):
     released: UpgradeStatus | None = None  # after a gap
 
@@ -101,7 +105,7 @@ class Recover(Struct, frozen=True):
 
 Command = WeightRequested | PromoteRequested | Permit
 Result = Fact | Noted | NeedsImage | Staged | ProbePassed | Flipped | WindowEnded
-Setback = Failed | LockFound | ReturnFailed | RolledBack | Recover | Adopted
+Setback = Failed | LockFound | TlsFound | ReturnFailed | RolledBack | Recover | Adopted
 Event = Command | ServicesRead | PeersReported | Result | Setback
 
 

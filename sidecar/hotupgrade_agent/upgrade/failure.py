@@ -58,6 +58,15 @@ def locked(file: str) -> Failed:
     return Failed(FailureReason.NOT_HOT_CAPABLE, f"{why} {advice}")
 
 
+def ends_tls(port: int) -> Failed:
+    why = (
+        f"port {port} answers with TLS, so proxies would use their connections to the old process "
+        "despite the preStop sleep"
+    )
+    advice = "set spec.handoff.keptConnections to Leave if its clients repeat a failed request"
+    return Failed(FailureReason.NOT_HOT_CAPABLE, f"{why}; {advice}")
+
+
 def reason_not_staged(error: BaseException | None) -> FailureReason:
     """The reason for an error while a file is fetched or unpacked."""
     is_full = isinstance(error, OSError) and error.errno in FULL_DISK

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from hotupgrade_agent.upgrade import events, stop_first
 from hotupgrade_agent.upgrade.events import Event, Fact
-from hotupgrade_agent.upgrade.failure import Failed, as_message, locked
+from hotupgrade_agent.upgrade.failure import Failed, as_message, ends_tls, locked
 from hotupgrade_agent.upgrade.journal import Journal, ReturnState, with_progress
 from hotupgrade_agent.upgrade.old_process import MOST_TURN_SECONDS
 from hotupgrade_api.agent_messages import Turn
@@ -89,6 +89,8 @@ def transition(journal: Journal, event: Event, now: float) -> Journal:  # noqa: 
             return journal if state in (*FINAL, PodState.ROLLING_BACK) else _failed(journal, event)
         case events.LockFound(file):
             return _failed(with_progress(journal, locked=True), locked(file))
+        case events.TlsFound(port):
+            return _failed(with_progress(journal, ends_tls=True), ends_tls(port))
         case events.RolledBack(milliseconds, cause):
             after = stop_first.gap_closed(_failed(journal, cause) if cause else journal)
             return _to(PodState.FAILED, after, rollback_ms=milliseconds, finished_at=now)

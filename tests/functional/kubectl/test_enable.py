@@ -21,6 +21,7 @@ from tests.worlds.chart_shapes import CHARTS
 
 SIDECAR = {"name": "logs", "image": "logs:1", "command": ["/logs"]}
 SERVER = ["/app/server", "--port=80"]
+NAMED = {"artifact": {"source": {"http": {"url": "https://files.test/web"}}, "sha256": "a" * 64}}
 DRY = ("enable", "deployment/shop", "--dry-run", "--output", "yaml")
 
 
@@ -226,6 +227,24 @@ async def test_registry_gets_the_users_login(plugin, images, logins, kind):
     assert "refuses your login" in (await plugin.run(*DRY)).error
     log_in(logins, registry)
     assert (await printed_spec(plugin))["command"] == SERVER
+
+
+@pytest.mark.parametrize(
+    ("of_image", "spec", "written"),
+    [
+        ("QUIT", NAMED, "SIGQUIT"),
+        ("3", NAMED, "SIGQUIT"),
+        ("", NAMED, None),
+        ("SIGQUIT", {**NAMED, "handoff": {"stopSignal": "SIGTERM"}}, "SIGTERM"),
+        ("SIGQUIT", {"artifact": {"source": {"oci": {}}}}, None),  # the operator asks each image
+    ],
+)
+async def test_named_version_gets_the_signal_of_the_image(plugin, images, of_image, spec, written):
+    images.push("signal", Entrypoint=SERVER, StopSignal=of_image)
+    await deploy(plugin, app(images.open, "signal"))
+    stored = {"metadata": {"name": "shop"}, "spec": new_spec("Deployment", "shop") | spec}
+    await plugin.server.put(kind_of("hotupgrades"), "shop", stored)
+    assert (await printed_spec(plugin)).get("handoff", {}).get("stopSignal") == written
 
 
 async def test_public_image_needs_a_token_but_no_login(plugin, images, monkeypatch):

@@ -43,7 +43,8 @@ from hotupgrade_operator.release.wanted.spec.app_metrics import metrics_search
 def upgrade_command(action: StartUpgrade, wanted: Wanted) -> agent_messages.UpgradeCommand:
     target, early = action.target, wanted.spec.strategy.early_start
     handoff = action.pod.termination.applied_to(wanted.spec.handoff)
-    signal = stop_signal(wanted.image_facts, action.pod) or wanted.spec.handoff.stop_signal
+    known = stop_signal(wanted.image_facts, action.pod)
+    signal = known or wanted.spec.handoff.stop_signal
     return agent_messages.UpgradeCommand(
         pod_uid=action.pod.uid,
         hot_upgrade_uid=wanted.seen.uid,
@@ -53,6 +54,7 @@ def upgrade_command(action: StartUpgrade, wanted: Wanted) -> agent_messages.Upgr
         version=target.version,
         handoff=replace(handoff, stop_signal=signal, rollback_window_seconds=wanted.window_seconds),
         stop_delay_seconds=action.pod.termination.stop_delay(wanted.spec.handoff),
+        finds_stop_signal=not known,
         health=wanted.spec.health,
         hold=action.hold,
         drains_at_flip=action.drains_at_flip,

@@ -146,7 +146,7 @@ def _without_agent(pod: Pod, writes: _Writes) -> PodObservation:
     error, resize_refused, resizing, image_change_refused = writes
     record = _shared_record(pod.metadata.annotations.injected)
     twin = read_twin_pod(pod, record.container, record.twin) if record.twin else None
-    app = (each for each in pod.status.container_statuses if each.name == record.container)
+    app = [each for each in pod.status.container_statuses if each.name == record.container]
     # With a twin, the agent's container has the app's probe, and an upgrade restarts the others.
     without_probe = {record.container, record.twin} if twin else {AGENT_CONTAINER}
     unready = unready_since(pod.status.conditions, without_probe)
@@ -200,6 +200,7 @@ def _without_agent(pod: Pod, writes: _Writes) -> PodObservation:
         images=() if record.image else tuple((c.name, c.image) for c in pod.spec.containers),
         image_digest=twin.first_digest if twin else image_digest(pod.image_id(record.container)),
         image_id=pod.image_id(record.container),
+        stop_signal=next((each.stop_signal for each in app), ""),
         command=tuple(record.command),
         command_of_image=record.command_of_image,
         revision_label=pod.revision,

@@ -46,6 +46,7 @@ class ContainerStatus(msgspec.Struct, frozen=True, rename="camel", gc=False):
     last_state: _State = _State()
     restart_count: int = 0
     image_id: str = msgspec.field(default="", name="imageID")
+    stop_signal: str = ""  # only with the feature gate ContainerStopSignals
     ready: bool = False
 
     @property

@@ -139,6 +139,7 @@ class PodObservation(msgspec.Struct, frozen=True):
     images: tuple[tuple[str, str], ...] = ()  # name and image, if the webhook has recorded none
     image_digest: str = ""  # of the first image, as the node reports it
     image_id: str = ""  # of the app's container now, as the node reports it
+    stop_signal: str = ""  # the same; few kubelets report it
     command: tuple[str, ...] = ()  # that the webhook gave the app
     command_of_image: bool = False  # it was left to the image; without a launcher: and not known
     revision_label: str = ""

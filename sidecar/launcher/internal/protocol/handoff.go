@@ -18,6 +18,7 @@ type Handoff struct {
 	StopDelay  time.Duration // the least time from the start of a drain to the stop signal
 	MaxWait    time.Duration // how long clients may wait while no process serves
 	ShortenGap bool          // clients wait neither for idle connections, nor for the first sleep of a hook that parks
+	FindsStop  bool          // Stop is only a default; see package stopsignal
 }
 
 // KeptConnections says what happens to established connections when the weights change.
@@ -73,6 +74,6 @@ func (h Handoff) Over(l LauncherHandoff) Handoff {
 	if l.KeptConnections != "" {
 		h.Kept = l.KeptConnections
 	}
-	h.ShortenGap = l.ShortenGap
+	h.ShortenGap, h.FindsStop = l.ShortenGap, l.FindsStopSignal
 	return h
 }

@@ -141,7 +141,8 @@ type LauncherHandoff struct {
 
 	KeptConnections KeptConnections `json:"keptConnections,omitempty"`
 
-	ShortenGap bool `json:"shortenGap,omitempty"`
+	ShortenGap      bool `json:"shortenGap,omitempty"`
+	FindsStopSignal bool `json:"findsStopSignal,omitempty"`
 }
 
 // MetricsPorts are the TCP ports on which the app serves metrics; see WeightCommand in
@@ -332,6 +333,7 @@ type LauncherStatus struct {
 	Upgrade          *UpgradeStatus      `json:"upgrade,omitempty"`
 	Beside           []UpgradeStatus     `json:"beside,omitempty"`     // the upgrades other than Upgrade
 	LockedFile       string              `json:"lockedFile,omitempty"` // only in the answer to FindLock
+	OtherStopSignal  string              `json:"otherStopSignal,omitempty"`
 	MemoryBytes      int64               `json:"memoryBytes,omitempty"`
 	MemoryLimitBytes int64               `json:"memoryLimitBytes,omitempty"`
 	Pairing          *Pairing            `json:"pairing,omitempty"` // nil if the pod has no twin

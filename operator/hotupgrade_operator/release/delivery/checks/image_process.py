@@ -21,6 +21,7 @@ from hotupgrade_operator.release.model.wanted import ImageFacts
 
 MAX_COMMAND_CHARACTERS = 120  # in a message
 SET_COMMAND = "set the container's command"
+SET_SIGNAL = "set spec.handoff.stopSignal to the image's, or to SIGTERM if this image has none"
 # The STOPSIGNAL of official images, by a pattern for the start of their name or their program's.
 USUAL_SIGNALS = {
     "nginx|openresty|php|wordpress|kong": "SIGQUIT",
@@ -81,7 +82,8 @@ def uses_signal_of_image(facts: ImageFacts) -> bool:
 def stop_signal(facts: ImageFacts, pod: PodObservation) -> str:
     """Returns the stop signal of the pod's processes, or an empty text if it is not known."""
     config = facts.images.find(*_first_image(pod))
-    return SIGNALS.get(_chosen_signal(facts) or (config.stop_signal if config else ""), "")
+    of_image = config.stop_signal if config else pod.stop_signal
+    return SIGNALS.get(_chosen_signal(facts) or of_image, "")
 
 
 def awaits_stop_signal(facts: ImageFacts, pod: PodObservation) -> bool:
@@ -103,19 +105,19 @@ def unknown_stop_signal(facts: ImageFacts) -> str:
 
 
 def suspected_stop_signal(facts: ImageFacts) -> str:
-    """Returns why SIGTERM is probably wrong, or an empty text. Without an inspection, only a name
-    can suggest that an image has a STOPSIGNAL. Few have one."""
-    app = facts.app
+    """Returns why SIGTERM is probably wrong, or an empty text. Without an inspection, the
+    handlers of a running program can suggest that its image has a STOPSIGNAL, and so can a name."""
+    app, unknown = facts.app, [pod for pod in facts.pods if not stop_signal(facts, pod)]
+    if facts.pods and not unknown:
+        return ""
+    if signal := max((p.launcher.other_stop_signal for p in unknown if p.launcher), default=""):
+        return f"the app handles {signal}, which may be its image's STOPSIGNAL; {SET_SIGNAL}"
     first, second = [*(app.command or facts.spec.command), *app.args, "", ""][:2]
     paths = (repository_of(app.image), first, second if "entrypoint" in first else "")
     for name in (path.rpartition("/")[2] for path in paths if uses_signal_of_image(facts)):
         for pattern, signal in USUAL_SIGNALS.items():
             if re.match(f"({pattern})(?![a-z])", name):
-                return (
-                    f"the image of {name} usually has the STOPSIGNAL {signal}, and the operator "
-                    f"may not inspect it; set spec.handoff.stopSignal to {signal}, or to SIGTERM "
-                    "if this image has none"
-                )
+                return f"the image of {name} usually has the STOPSIGNAL {signal}; {SET_SIGNAL}"
     return ""
 
 

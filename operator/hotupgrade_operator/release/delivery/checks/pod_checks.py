@@ -86,6 +86,10 @@ def no_cpu(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
     return f"{pod.name}: {why}" if why and spec.strategy.may_roll else ""
 
 
+def found_tls(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
+    return failed_in_pod(spec, pod) if pod.progress and pod.progress.ends_tls else ""
+
+
 def failed_in_pod(_: HotUpgradeSpec, pod: AssessedPod) -> str:
     """Finds a failure that the pod or its old process has caused. The version may be good."""
     failed = standing.failed_hand_over(pod)

@@ -194,6 +194,7 @@ type HandoffState struct {
 	StopDelay  time.Duration `json:"StopDelay,omitempty"`
 	MaxWait    time.Duration `json:"-"` // a gap prevents a reexec
 	ShortenGap bool          `json:"-"` // the same
+	FindsStop  bool          `json:"FindsStop,omitempty"`
 }
 
 // Save returns the saved form.

@@ -196,6 +196,10 @@ func (l *Launcher) status() protocol.LauncherStatus {
 	}
 	if g := l.generations.Serving; g != nil {
 		s.Revision, s.Version = g.Spec.Revision, g.Spec.Version
+		if len(l.upgrades.active()) == 0 { // it decides only whether an upgrade begins
+			isWorker := s.NoListener || l.mode.Steers() && l.sockets.IsEmptyLocked() && time.Since(g.StartedAt) >= l.config.Handoff.Ready
+			s.OtherStopSignal = g.OtherStopSignal(snapshot.Processes, isWorker)
+		}
 	}
 	for _, g := range l.generations.All {
 		sockets, mark := l.mode.ListenersLocked(g, snapshot)

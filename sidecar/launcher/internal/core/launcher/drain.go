@@ -131,7 +131,7 @@ func (l *Launcher) drain(g *process.Generation) {
 			return
 		}
 		l.locked(func() {
-			l.generations.StopLocked(g, d.Handoff.StopSignal())
+			l.generations.StopLocked(g, g.StopSignal(d.Handoff))
 			d = g.Drain
 		})()
 	}

@@ -1,6 +1,7 @@
 package launcher
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -182,10 +183,7 @@ func (l *Launcher) giveUpOldLocked(g *process.Generation, h protocol.Handoff) {
 
 // signalAllLocked also signals a process generation that still drains after an earlier upgrade.
 func (l *Launcher) signalAllLocked(all []*process.Generation, how stop) {
-	h, s := how.handoff, how.signal
-	if s == 0 {
-		s = h.StopSignal()
-	}
+	h := how.handoff
 	for _, g := range all {
 		if !g.Alive() {
 			continue
@@ -196,8 +194,8 @@ func (l *Launcher) signalAllLocked(all []*process.Generation, how stop) {
 		}
 		l.giveUpOldLocked(g, h)
 		// As process 1, a worker would ignore a signal that it does not handle, and go on with its job.
-		if !l.gap.worker || !l.config.InPod() || !g.WouldDieOf(s) {
-			l.generations.StopLocked(g, s)
+		if !l.gap.worker || !l.config.InPod() || !g.WouldDieOf(cmp.Or(how.signal, h.StopSignal())) {
+			l.generations.StopLocked(g, cmp.Or(how.signal, g.StopSignal(h)))
 		}
 		if how.signal == 0 { // otherwise the pod's grace period applies
 			l.clock.After(h.Drain, func() { l.locked(func() { g.Kill(fmt.Sprintf("it ran on for %v after %s", h.Drain, h.Stop)) })() })

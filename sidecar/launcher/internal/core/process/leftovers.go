@@ -45,7 +45,7 @@ func (t *Table) StopLocked(g *Generation, s unix.Signal) {
 		g.Drain.SignalledAt = time.Now()
 		g.Mover.NoteStopSignal()
 		t.AwaitFollowingLocked(g)
-		g.Signal(s)
+		t.sendStopLocked(g, s)
 		g.Signal(unix.SIGCONT)
 	}
 }

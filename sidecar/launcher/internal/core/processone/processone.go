@@ -10,8 +10,6 @@ package processone
 import (
 	"fmt"
 	"os"
-	"path/filepath"
-	"strconv"
 	"syscall"
 	"time"
 
@@ -63,21 +61,14 @@ func Inherited(c config.Config) (commands *os.File, why string) {
 // TryStop reports whether the app's main process would ignore the pod's stop signal if it were process 1. Such a server goes on
 // serving during the grace period, while proxies still send it requests.
 //
-// Node.js always has a handler. Unless the app has set its own, that one only raises the signal again. To see that, TryStop has
-// to send the signal. No process may be reaped during the call, and the launcher's lock must not be held.
+// For Node.js, TryStop has to send the signal to see that. No process may be reaped during the call, and the launcher's lock must not be held.
 func TryStop(c config.Config, pid int, s unix.Signal) (ignored, sent bool) {
 	switch {
 	case procfs.Self != 1 || !c.InPod():
 	case procfs.Unhandled(pid, s):
 		ignored = true
-	case runsNode(pid):
+	case procfs.RunsNode(pid):
 		sent, ignored = ptrace.SignalOnce(pid, s)
 	}
 	return ignored, sent
-}
-
-func runsNode(pid int) bool {
-	file, _ := os.Readlink("/proc/" + strconv.Itoa(pid) + "/exe")
-	name := filepath.Base(file)
-	return name == "node" || name == "nodejs"
 }

@@ -7,7 +7,6 @@
 package procfs
 
 import (
-	"encoding/binary"
 	"strconv"
 	"strings"
 	"sync"
@@ -56,22 +55,11 @@ func inMask(pid int, field string, s unix.Signal) bool {
 func Unhandled(pid int, s unix.Signal) bool {
 	// The process may enter or leave its wait between two reads.
 	for range 3 {
-		if !inNoMask(pid, s) || waitsFor(pid, s) {
+		if !inNoMask(pid, s) || waitsFor(pid).Has(SignalsOf(s)) {
 			return false
 		}
 	}
 	return true
-}
-
-// waitsFor reports whether a process is in sigwait(3) or sigtimedwait(2) for the signal, as tini is most of the time. The
-// kernel shows the signal as not blocked meanwhile. See proc_pid_syscall(5).
-func waitsFor(pid int, s unix.Signal) bool {
-	c, found := CallOf(pid)
-	if !found || c.Number != unix.SYS_RT_SIGTIMEDWAIT {
-		return false
-	}
-	set, err := ReadMemory(uint32(pid), c.Args[0], 8)
-	return err != nil || binary.NativeEndian.Uint64(set)&(1<<(s-1)) != 0
 }
 
 func inNoMask(pid int, s unix.Signal) bool {

@@ -33,6 +33,7 @@ from hotupgrade_operator.release.wanted.find import find_wanted
 from hotupgrade_operator.release.wanted.inspections import MOST_UNUSED, command_is_due
 from tests.worlds.examples import template_of, with_defaults_since
 from tests.worlds.image_world import ImageWorld, digest, image_world
+from tests.worlds.stopping_world import with_launcher
 from tests.worlds.twin_world import twin_world
 from tests.worlds.world import GOOD, NOW, spec
 
@@ -197,9 +198,33 @@ def test_without_inspection_an_image_that_is_known_for_its_signal_rolls(app, nam
     w.seen = replace(w.seen, can_follow=False, workload=workload, stored_images=images)
     w.reconcile()
     assert (bool(w.rolls), bool(w.started)) == (bool(usual), not usual)
-    assert (f"set spec.handoff.stopSignal to {usual}" in w.message("Fallback")) == bool(usual)
+    assert (f"{usual}; set spec.handoff.stopSignal" in w.message("Fallback")) == bool(usual)
     levels = [each.level for each in w.seen.status.preflight if each.check == "StopSignal"]
     assert levels == ([] if named else ["Block" if usual else "Pass"])
+
+
+@pytest.mark.parametrize(
+    ("handled", "named", "of_kubelet", "sent"),
+    [
+        ("", False, "", ("SIGTERM", True)),
+        ("SIGQUIT", False, "", None),
+        ("SIGQUIT", True, "", ("SIGTERM", False)),
+        ("SIGQUIT", False, "SIGWINCH", ("SIGWINCH", False)),
+    ],
+)
+def test_without_inspection_a_program_that_handles_another_signal_rolls(
+    handled, named, of_kubelet, sent
+):
+    w = image_world(GOOD)
+    w.seen = with_defaults_since(w.seen, EPOCH)
+    w.seen = replace(w.seen, can_follow=False, stored_images=ImageView(names_stop_signal=named))
+    with_launcher(w, other_stop_signal=handled)
+    w.seen = replace(w.seen, pods=tuple(changed(p, stop_signal=of_kubelet) for p in w.seen.pods))
+    wanted = w.wanted
+    starts = [each for each in w.reconcile().actions if isinstance(each, StartUpgrade)]
+    commands = [upgrade_command(each, wanted) for each in starts]
+    assert {(c.handoff.stop_signal, c.finds_stop_signal) for c in commands} == {sent} - {None}
+    assert bool(w.rolls) == ("handles SIGQUIT" in w.message("Fallback")) == (sent is None)
 
 
 def test_pods_with_the_former_command_of_a_moved_tag_are_replaced_once():

@@ -153,6 +153,16 @@ def test_fallback_after_limits_failed_hand_overs() -> None:
     assert w.condition("Fallback") == ("True", "HandOverFailed")
 
 
+def test_tls_that_an_agent_finds_rolls_with_its_own_cause() -> None:
+    w = world(GOOD, strategy=Strategy(fallback_after=1))
+    w.reconcile()
+    failure = {"state": PodState.FAILED, "reason": FailureReason.NOT_HOT_CAPABLE}
+    w.progress(w.find("web-0"), ends_tls=True, message="port 7000 answers with TLS", **failure)
+    w.reconcile()
+    assert (len(w.rolls), w.seen.status.upgrades[-1].cause) == (1, "own-tls")
+    assert "web-0: port 7000 answers with TLS" in w.message("Fallback")
+
+
 def test_failed_hand_over_is_reported_until_the_pods_are_replaced() -> None:
     all_at_once = Strategy(max_concurrent="100%")
     hot_only = msgspec.structs.replace(all_at_once, type=StrategyType.HOT_ONLY)

@@ -1,0 +1,90 @@
+// Package stopsignal tells from a running program which signal may be its image's STOPSIGNAL. Kubernetes does not show that
+// signal, and the operator may not be allowed to ask a node.
+//
+// A program handles the signal that its image names. So one that would die of SIGTERM gets the signal that it handles, and one
+// that handles a further signal which images name is not upgraded on a guess.
+package stopsignal
+
+import (
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"hotupgrade.io/launcher/internal/kernel/procfs"
+)
+
+// others are the STOPSIGNALs of nginx and PHP, Apache, HAProxy, LXC and systemd. SIGINT is missing: a program that also handles
+// SIGTERM usually treats both the same.
+var others = []unix.Signal{unix.SIGQUIT, unix.SIGWINCH, unix.SIGUSR1, unix.SIGPWR, 34 + 3}
+
+// meaningless has the signals that a runtime handles in every program, and those of servers whose gentlest stop is at SIGTERM.
+var meaningless = map[string]procfs.Signals{
+	"java":     procfs.SignalsOf(unix.SIGQUIT),
+	"dotnet":   procfs.SignalsOf(unix.SIGQUIT, unix.SIGWINCH),
+	"node":     procfs.SignalsOf(unix.SIGUSR1, unix.SIGWINCH),
+	"nodejs":   procfs.SignalsOf(unix.SIGUSR1, unix.SIGWINCH),
+	"gunicorn": procfs.SignalsOf(others...),
+	"uvicorn":  procfs.SignalsOf(others...),
+	"bash":     procfs.SignalsOf(unix.SIGINT),
+	"dash":     procfs.SignalsOf(unix.SIGINT),
+	"busybox":  procfs.SignalsOf(unix.SIGINT),
+	"sh":       procfs.SignalsOf(unix.SIGINT),
+}
+
+// A Program is the process that acts on the signals of a container.
+type Program struct {
+	PID     int
+	handles procfs.Signals // without the meaningless ones
+	isGo    bool           // its runtime catches every signal
+}
+
+// Find returns the program of a main process. That is its child if it is an init such as tini, which waits for every signal and
+// passes it on.
+func Find(pid int, all []procfs.Stat) Program {
+	every := procfs.SignalsOf(others...)
+	caught, awaited := procfs.Handling(pid)
+	if caught.Has(every) {
+		return Program{PID: pid, isGo: true}
+	}
+	if awaited.Has(every) {
+		if at := slices.IndexFunc(all, func(p procfs.Stat) bool { return p.Parent == pid && p.State != 'Z' }); at >= 0 {
+			return Find(all[at].PID, slices.Delete(slices.Clone(all), at, at+1))
+		}
+		awaited = procfs.SignalsOf(unix.SIGTERM) // another thread waits for some of them
+	}
+	title, _, _ := strings.Cut(procfs.Name(pid), ":")
+	return Program{PID: pid, handles: (caught | awaited) &^ meaningless[procfs.FileName(pid)] &^ meaningless[title]}
+}
+
+// Other returns a signal that the program handles, and after which it may stop more gently than after Usual. It returns 0 if
+// there is none. Many services in Go treat several signals the same, so they have none.
+//
+// As process 1, a worker without a handler would ignore SIGTERM and go on with its job. So SIGINT is no safe guess for that.
+func (p Program) Other(isWorker bool) unix.Signal {
+	if isWorker && first(p.handles, unix.SIGTERM, unix.SIGINT) == unix.SIGINT {
+		return unix.SIGINT
+	}
+	return first(p.handles, others...)
+}
+
+// Usual returns SIGTERM, unless the program would die of that and handles another signal that always means a stop.
+func (p Program) Usual() unix.Signal {
+	handles := p.handles
+	if p.isGo {
+		handles = procfs.SignalsOfGo(p.PID)
+	}
+	if s := first(handles, unix.SIGTERM, unix.SIGINT, unix.SIGQUIT); s != 0 {
+		return s
+	}
+	return unix.SIGTERM
+}
+
+func first(set procfs.Signals, candidates ...unix.Signal) unix.Signal {
+	for _, s := range candidates {
+		if set.Has(procfs.SignalsOf(s)) {
+			return s
+		}
+	}
+	return 0
+}

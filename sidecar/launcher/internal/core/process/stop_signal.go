@@ -1,0 +1,55 @@
+package process
+
+import (
+	"golang.org/x/sys/unix"
+
+	"hotupgrade.io/launcher/internal/app/stopsignal"
+	"hotupgrade.io/launcher/internal/kernel/procfs"
+	"hotupgrade.io/launcher/internal/kernel/ptrace"
+	"hotupgrade.io/launcher/internal/kernel/reaper"
+	"hotupgrade.io/launcher/internal/protocol"
+)
+
+// StopSignal returns the signal with which a hand-over stops it.
+func (g *Generation) StopSignal(h protocol.Handoff) unix.Signal {
+	if !h.FindsStop || g.PID == 0 {
+		return h.StopSignal()
+	}
+	return stopsignal.Find(g.SignalTarget(), procfs.Processes()).Usual()
+}
+
+// OtherStopSignal returns the name of a signal that may be its image's STOPSIGNAL, or "".
+func (g *Generation) OtherStopSignal(all []procfs.Stat, isWorker bool) string {
+	if !g.Alive() || len(g.PIDsIn(all)) == 0 {
+		return ""
+	}
+	if s := stopsignal.Find(g.PID, all).Other(isWorker); s != 0 {
+		return protocol.SignalName(s)
+	}
+	return ""
+}
+
+// sendStopLocked lets Node.js show whether its app handles SIGTERM, if the signal of the image is not known. If it does not, it
+// survives that signal, and gets SIGINT.
+func (t *Table) sendStopLocked(g *Generation, s unix.Signal) {
+	node := 0
+	if g.Drain.Handoff.FindsStop && s == unix.SIGTERM && !t.Stopping && g.PID > 0 {
+		node = stopsignal.Find(g.SignalTarget(), procfs.Processes()).PID
+	}
+	if node == 0 || !procfs.RunsNode(node) {
+		g.Signal(s)
+		return
+	}
+	go func() { // the reaper's lock comes before the table's
+		resume := reaper.Pause()
+		sent, survived := ptrace.SignalOnce(node, s)
+		resume()
+		t.Lock.Lock()
+		defer t.Lock.Unlock()
+		if survived {
+			g.Signal(unix.SIGINT)
+		} else if !sent {
+			g.Signal(s)
+		}
+	}()
+}

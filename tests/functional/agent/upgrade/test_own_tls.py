@@ -1,0 +1,92 @@
+"""With a preStop sleep, the agent finds TLS that no name, number or probe shows."""
+
+import hashlib
+import json
+import sys
+
+import pytest
+
+from hotupgrade_agent.certificate import make_pem
+from tests.functional.agent.agent_process import Pod
+from tests.functional.agent.artifact_server import Artifacts
+from tests.functional.launcher_process import free_port, go_server, listens, until
+
+# Its first port is plain, and its second has the code in the braces. It notes each hello there.
+SERVER = """
+import http.server, socket, ssl, sys, threading
+class Page(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(200)
+        self.end_headers()
+context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+context.load_cert_chain(sys.argv[1] + "/app.pem")
+plain = http.server.ThreadingHTTPServer(("127.0.0.1", int(sys.argv[2])), Page)
+other = socket.create_server(("127.0.0.1", int(sys.argv[3])))
+threading.Thread(target=plain.serve_forever, daemon=True).start()
+while True:
+    client = other.accept()[0]
+    try:
+        if client.recv(1, socket.MSG_PEEK):
+            open(sys.argv[1] + "/hello", "w").close()
+            {}
+    except OSError:
+        pass
+    client.close()
+"""
+TLS = "context.wrap_socket(client, server_side=True)"
+WANTS_A_NAME = f"context.sni_callback = lambda *_: ssl.ALERT_DESCRIPTION_UNRECOGNIZED_NAME; {TLS}"
+SILENT = "list(iter(lambda: client.recv(4096), b''))"
+
+
+def upgraded(folder, code, more=lambda _: {}, **handoff):
+    """The upgrade's progress, how many processes were started, and whether a hello has come."""
+    first, file, plain, other = folder / "v1.py", folder / "v2.py", free_port(), free_port()
+    first.write_text(SERVER.format(code))
+    file.write_text(SERVER.format(code) + "# v2")
+    (folder / "app.pem").write_bytes(make_pem("app"))
+    words = [sys.executable, "-S", *map(str, (first, folder, plain, other))]
+    env = {"HOTUPGRADE_DEFAULT_HEALTH": json.dumps({"health": {"httpGet": {"port": plain}}})}
+    with Artifacts({"v2": file}) as files, Pod(folder, words, env=env) as pod:
+        until("it listens", lambda: listens("127.0.0.1", other))
+        url, sha256 = f"{files.url}/v2", hashlib.sha256(file.read_bytes()).hexdigest()
+        artifact = {"source": {"http": {"url": url}}, "sha256": sha256, "replaces": str(first)}
+        handoff |= {"rollbackWindowSeconds": 0}
+        fields = {"artifact": artifact, "handoff": handoff, "stopDelaySeconds": 1, **more(other)}
+        pod.upgrade("r2", url, file, **fields)
+        return pod.finished("u-r2"), len(pod.launcher.states()), (folder / "hello").exists()
+
+
+@pytest.mark.parametrize("code", [TLS, WANTS_A_NAME], ids=["hello", "alert"])
+def test_port_with_tls_ends_the_upgrade_before_a_process_starts(tmp_path, code):
+    progress, processes, _ = upgraded(tmp_path, code)
+    assert (progress.get("reason"), progress.get("endsTls")) == ("NotHotCapable", True)
+    assert "set spec.handoff.keptConnections to Leave" in progress["message"]
+    assert processes == 1
+
+
+def test_port_that_does_not_answer_has_no_tls(tmp_path):
+    progress, _, is_asked = upgraded(tmp_path, SILENT)
+    assert (progress["state"], is_asked) == ("committed", True)
+
+
+@pytest.mark.parametrize(
+    ("more", "handoff"),
+    [
+        (lambda _: {"stopDelaySeconds": 0}, {}),
+        (lambda _: {}, {"keptConnections": "Leave"}),
+        (lambda port: {"metrics": {"onlyForMetrics": [port]}}, {}),
+    ],
+    ids=["no sleep", "Leave", "metrics"],
+)
+def test_no_port_is_asked_where_tls_does_not_matter(tmp_path, more, handoff):
+    progress, _, is_asked = upgraded(tmp_path, TLS, more, **handoff)
+    assert (progress["state"], is_asked) == ("committed", False)
+
+
+def test_go_service_with_a_sleep_and_without_a_probe_stays_hot(tmp_path):
+    file, port = go_server("v2"), free_port()
+    command = [str(go_server("v1")), f"127.0.0.1:{port}"]
+    with Artifacts({"v2": file}) as files, Pod(tmp_path, command) as pod:
+        until("it listens", lambda: listens("127.0.0.1", port))
+        pod.upgrade("r2", f"{files.url}/v2", file, stopDelaySeconds=1)
+        assert pod.finished("u-r2")["state"] == "committed"
