@@ -36,10 +36,9 @@ Two things remain with `Move`:
 - **Each kept connection carries one more request to the old version.** That lowers the share if a
   pool uses the connection late, or if the launcher reaches it late. On a busy machine it does: each
   stop of the process takes longer, and so does the pause after it.
-- **A request fails if it meets the server's close of a silent connection**, at the stop signal or
-  at the server's idle timeout (5 s in uvicorn). The idle timeout also does this without hotupgrade,
-  but the stops and the relay make it more likely while connections are moved. To avoid it, give
-  the clients a shorter idle timeout than the server.
+- **A silent connection is closed in the end.** Until then, its next request goes to the serving
+  process if its own one stops or has closed it. A request fails only if it crosses that last close,
+  as at any idle timeout. For a client on the same host, the launcher puts it off for 5 s.
 
 | server | nginx | Envoy | direct | on the new version | load | goal |
 |---|---|---|---|---|---|---|

@@ -1,6 +1,7 @@
 """Two connected network namespaces, for clients that a server must see as remote."""
 
 import ctypes
+import http.client
 import os
 import socket
 import subprocess
@@ -41,3 +42,27 @@ class Hosts:
         made.settimeout(20)
         made.bind((source, 0))
         return made
+
+
+class Client(http.client.HTTPConnection):
+    """Keeps its connection until it is asked to reconnect, and repeats no request."""
+
+    def __init__(self, hosts: Hosts, source: str, port: int) -> None:
+        super().__init__(SERVER_IPS[":" in source], port)
+        self.hosts, self.source, self.version = hosts, source, ""
+
+    def connect(self) -> None:
+        self.sock = self.hosts.socket_at(self.source)
+        self.sock.connect((self.host, self.port))
+
+    def ask(self, path: str = "/", **headers: str) -> str:
+        """Returns the version. The server must have seen the client's address, and the port of a
+        remote one."""
+        self.request("GET", path, headers=headers)
+        port = str(self.sock.getsockname()[1])
+        with self.getresponse() as response:
+            host, *ports = response.headers["Client"].split()
+            assert host == self.source
+            assert ports == [port, port] or self.source not in CLIENT_IPS
+            self.version = response.headers["Version"]
+        return self.version

@@ -60,7 +60,7 @@ def test_open_quic_connections_stay_with_their_process_during_an_upgrade(tmp_pat
 
 
 @pytest.mark.parametrize("under", [[], NO_RIGHTS], ids=["flows", "sources"])
-def test_old_process_still_gets_its_quic_connections_after_its_stop_signal(
+def test_old_process_gets_only_its_own_quic_connections_after_its_stop_signal(
     under: list[str], tmp_path: Path
 ) -> None:
     port = server_port()
@@ -80,8 +80,8 @@ def test_old_process_still_gets_its_quic_connections_after_its_stop_signal(
         until("the launcher sees the user", is_seen, 30)
         launcher.must("promote")
         until("it is told", lambda: begun.ask() == "v1 stops")
-        until("its end", lambda: launcher.states()[0] == "exited")
-        after = Connection(port)
+        after = Connection(port)  # the old process accepts no connection by now
         assert after.ask() == "v2"
+        until("its end", lambda: launcher.states()[0] == "exited")
         begun.close()
         assert after.close() == 0

@@ -1,6 +1,5 @@
 """A remote client's kept connection moves, and the app never gets another address for it."""
 
-import http.client
 import os
 import subprocess
 import sys
@@ -12,8 +11,14 @@ from pathlib import Path
 
 import pytest
 
-from tests.functional.launcher.sockets.hosts import CLIENT_IPS, SERVER_IPS, Hosts
-from tests.functional.launcher_process import ODD_SERVERS, LauncherProcess, free_port, until
+from tests.functional.launcher.sockets.hosts import CLIENT_IPS, Client, Hosts
+from tests.functional.launcher_process import (
+    ODD_SERVERS,
+    LauncherProcess,
+    free_port,
+    go_build,
+    until,
+)
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can be another host")
 
@@ -26,26 +31,6 @@ DEBUGGER = """if True:
     assert ctypes.CDLL(None).ptrace(PTRACE_SEIZE, int(sys.argv[1]), None, None) == 0
     sys.stdin.read()
 """
-
-
-class Client(http.client.HTTPConnection):
-    """Keeps its connection until it is asked to reconnect, and repeats no request."""
-
-    def __init__(self, hosts: Hosts, source: str, port: int) -> None:
-        super().__init__(SERVER_IPS[CLIENT_IPS.index(source)], port)
-        self.hosts, self.source, self.version = hosts, source, ""
-
-    def connect(self) -> None:
-        self.sock = self.hosts.socket_at(self.source)
-        self.sock.connect((self.host, self.port))
-
-    def ask(self) -> str:
-        self.request("GET", "/")
-        port = self.sock.getsockname()[1]
-        with self.getresponse() as response:
-            assert response.headers["Client"] == f"{self.source} {port} {port}"
-            self.version = response.headers["Version"]
-        return self.version
 
 
 @contextmanager
@@ -111,7 +96,8 @@ def test_silent_connection_is_given_back_soon_if_tracing_would_slow_the_process(
         until("it serves", lambda: launcher.states() == ["serving"])
         silent, busy = (Client(hosts, each, port) for each in CLIENT_IPS)
         with closing(silent), closing(busy):
-            assert [silent.ask(), busy.ask()] == ["v1", "v1"]
+            silent.connect()  # one that has carried a request would stay with the launcher
+            assert busy.ask() == "v1"
             if why == "it has weight":
                 launcher.must("upgrade", "--hold", "--env", "VERSION=v2")
                 launcher.must("weight", "50")
@@ -140,3 +126,26 @@ def test_clients_stay_if_a_process_cannot_be_traced(hosts: Hosts, tmp_path: Path
             launcher.must("weight", "100")
             until("it says why", lambda: "cannot move some" in launcher.log.read_text())
             assert [client.ask(), client.ask()] == ["v1", "v1"]
+
+
+@pytest.mark.parametrize("way", ["ordinary", "function", "number", "file"])
+def test_program_in_go_is_traced_only_if_it_asks_for_peers(
+    way: str, hosts: Hosts, tmp_path: Path
+) -> None:
+    port = free_port()
+    command = [
+        str(go_build("tests/functional/servers/peers", f"peers-{way}", f"./{way}")),
+        f":{port}",
+    ]
+    options = (*AUTO, "--calls-itself=false")
+    with LauncherProcess(tmp_path, command, options, under=hosts.on_server) as launcher:
+        until("it serves", lambda: launcher.states() == ["serving"])
+        old = launcher.pids()[0]
+        silent, busy = (Client(hosts, each, port) for each in CLIENT_IPS)
+        with closing(silent), closing(busy):
+            assert [silent.ask(), busy.ask()] == ["v1", "v1"]
+            launcher.must("upgrade", "--hold", "--env", "VERSION=v2")
+            launcher.must("weight", "100")
+            until("the busy one moves", lambda: busy.ask() and busy.sock is None)
+            assert is_traced(old) == (way != "ordinary")
+            assert silent.ask() == "v1"

@@ -26,7 +26,10 @@ import (
 
 var version = "v1" // set by -ldflags "-X main.version=..."
 
-const protocol = "hotupgrade-test"
+const (
+	protocol = "hotupgrade-test"
+	patience = 15 * time.Second // a client doubles its pause each time that it repeats a packet
+)
 
 func main() {
 	if len(os.Args) != 3 {
@@ -100,13 +103,13 @@ func hold(at string) error {
 }
 
 func ask(connection *quic.Conn) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	stream, err := connection.OpenStreamSync(ctx)
 	if err != nil {
 		return "", err
 	}
-	_ = stream.SetDeadline(time.Now().Add(5 * time.Second))
+	_ = stream.SetDeadline(time.Now().Add(patience))
 	if err := stream.Close(); err != nil {
 		return "", err
 	}

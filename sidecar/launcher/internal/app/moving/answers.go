@@ -26,13 +26,29 @@ func (a *answers) begin(pids []int) error {
 
 // add gives a stand-in the peer of the client's socket.
 func (a *answers) add(standIn uint64, client int) error {
+	address, err := rawPeerOf(client)
+	if err == nil {
+		a.peers.Set(standIn, address)
+	}
+	return err
+}
+
+// expect is add for a stand-in that the app is about to accept.
+func (a *answers) expect(standIn *ptrace.Arrival, client int) error {
+	address, err := rawPeerOf(client)
+	if err == nil {
+		a.peers.Expect(standIn, address)
+	}
+	return err
+}
+
+func rawPeerOf(client int) ([]byte, error) {
 	address, length := make([]byte, unix.SizeofSockaddrAny), uint32(unix.SizeofSockaddrAny)
 	_, _, errno := unix.RawSyscall(unix.SYS_GETPEERNAME, uintptr(client), uintptr(unsafe.Pointer(&address[0])), uintptr(unsafe.Pointer(&length)))
 	if errno != 0 {
-		return errno
+		return nil, errno
 	}
-	a.peers.Set(standIn, address[:length])
-	return nil
+	return address[:length], nil
 }
 
 // leave keeps the address of a stand-in only for as long as the app has it.

@@ -83,7 +83,7 @@ func (m *Mover) keepBalance(generation int, target Target, weight func() int) {
 			return
 		}
 		if due && m.orders == orders { // otherwise the weight has just changed
-			m.beginLocked(generation, order{target: target, beginAt: time.Now(), repeats: true})
+			m.beginLocked(generation, order{target: target, beginAt: time.Now(), scope: mostActive})
 		}
 		m.mu.Unlock()
 		// The shorter of two looks, because a busy machine stretches some.

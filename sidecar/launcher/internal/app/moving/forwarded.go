@@ -5,22 +5,16 @@ import (
 	"slices"
 	"time"
 
-	"hotupgrade.io/launcher/internal/kernel/procfs"
 	"hotupgrade.io/launcher/internal/sockets/forward"
 	"hotupgrade.io/launcher/internal/sockets/netfd"
-	"hotupgrade.io/launcher/internal/sockets/sockdiag"
 )
-
-// catchUpTime is how long a server gets to read what was forwarded to it, before it is stopped.
-const catchUpTime = 10 * time.Millisecond
 
 // HandOverForwarded gives the processes the clients' own sockets of forwarded connections. The connections go on without the
 // launcher, whatever their protocol. One with data on its way stays forwarded, and a later try may succeed.
 func HandOverForwarded(pairs []*forward.Pair, pids []int) (err error) {
-	connected, _ := sockdiag.Connected()
 	holders, byProcess, inodes := holdersIn(pids), map[int][]*forward.Pair{}, map[*forward.Pair]uint64{}
 	for _, p := range pairs {
-		p.WithServer(func(fd int) { inodes[p] = otherEnd(fd, connected) })
+		p.WithServer(func(fd int) { inodes[p] = otherEnd(fd) })
 		if at := holders[inodes[p]]; len(at) == 1 {
 			byProcess[at[0]] = append(byProcess[at[0]], p)
 		}
@@ -31,19 +25,6 @@ func HandOverForwarded(pairs []*forward.Pair, pids []int) (err error) {
 		}
 	}
 	return err
-}
-
-// otherEnd returns the inode of the socket to which fd is connected, or 0 if no process has accepted that yet.
-func otherEnd(fd int, connected []sockdiag.Socket) uint64 {
-	inode, _ := procfs.OwnInode(fd)
-	if at := slices.IndexFunc(connected, func(s sockdiag.Socket) bool { return s.Inode == inode }); at >= 0 {
-		own := connected[at]
-		at = slices.IndexFunc(connected, func(s sockdiag.Socket) bool { return s.Local == own.Remote && s.Remote == own.Local })
-		if at >= 0 {
-			return connected[at].Inode
-		}
-	}
-	return sockdiag.UnixPeer(inode)
 }
 
 func handOverTo(pid int, pairs []*forward.Pair, inodes map[*forward.Pair]uint64) error {
@@ -65,7 +46,7 @@ func handOverTo(pid int, pairs []*forward.Pair, inodes map[*forward.Pair]uint64)
 		}
 		swaps = append(swaps, swap{inode: inodes[p], choose: choose, done: p.Settle, postpone: func() {}})
 	}
-	time.Sleep(catchUpTime)
+	time.Sleep(catchUpTime) // it reads what was forwarded
 	_, err := stopForSwaps(pid, swaps)
 	return err
 }

@@ -5,8 +5,10 @@
 //  1. Stop the process, take its socket, and put a stand-in at the same descriptor (exchange.go, standin.go).
 //     While the app has that, it gets the client's address as the stand-in's peer (answers.go).
 //  2. Relay both directions (relay.go). Add "Connection: close" to the next HTTP/1 response (conversation.go), or GOAWAY after
-//     an HTTP/2 response (session.go). No request is changed, repeated, or given to another process.
+//     an HTTP/2 response (session.go). No request is changed or repeated.
 //  3. If the connection stays open or is not understood, give the socket back by the reverse of step 1.
+//
+// A connection that stays silent until its process stops or closes it goes to another process with its next request (successor.go).
 //
 // round.go schedules the steps, and balance.go repeats rounds while the weight is split. Otherwise the package has no goroutine
 // and no descriptor between rounds.
@@ -15,9 +17,12 @@
 package moving
 
 import (
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/sockets/connections"
@@ -32,8 +37,11 @@ type Mover struct {
 
 	mu        sync.Mutex
 	running   bool
-	order     order // not yet taken by the goroutine
+	order     order    // not yet taken by the goroutine
+	adopted   []passed // the same
 	pending   bool
+	isBehind  bool
+	diverts   bool
 	poolInUse bool
 	hasWeight bool // see Begin
 	signalled bool // see NoteStopSignal
@@ -43,13 +51,18 @@ type Mover struct {
 
 	relayed connections.Relayed // a change replaces its map and its list
 	swaps   atomic.Int64        // odd from the start of a stop until relayed has its result
-	settled map[uint64]bool     // of all rounds, so that no client is asked twice; only the running one uses it
+
+	successorAt func(netip.AddrPort) Successor // nil before Begin
+
+	// These are of all rounds. Only the running one uses them.
+	settled    map[uint64]bool // so that no client is asked twice
+	http1Ports map[uint16]bool
 }
 
 type order struct {
 	target  Target // not nil: begin a round
 	beginAt time.Time
-	repeats bool // for the balance
+	scope   scope
 	cancel  bool
 	noMore  bool // connections are taken
 }
@@ -76,19 +89,39 @@ func Finish(timeout time.Duration) {
 }
 
 // Begin starts a round. A round that is running is extended to the connections that the processes have now.
-// hasWeight says that they still get users, whom tracing would slow down.
-func (m *Mover) Begin(generation int, target Target, hasWeight bool) {
+// hasWeight says that they still get users, whom tracing would slow down. successorAt is called without any lock.
+func (m *Mover) Begin(generation int, target Target, hasWeight bool, successorAt func(netip.AddrPort) Successor) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.orders, m.hasWeight = m.orders+1, hasWeight
+	m.orders, m.hasWeight, m.successorAt = m.orders+1, hasWeight, successorAt
 	m.beginLocked(generation, order{target: target, beginAt: time.Now().Add(settleTime)})
 }
 
+// Extend makes the last Begin, if there was one, cover the connections that the processes have accepted since.
+func (m *Mover) Extend(generation int, target Target) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.successorAt != nil {
+		m.beginLocked(generation, order{target: target, beginAt: time.Now(), scope: neverTaken})
+	}
+}
+
 func (m *Mover) beginLocked(generation int, o order) {
-	if o.repeats && (m.harmed || m.order.target != nil) {
+	if o.scope == mostActive && m.harmed || o.scope != unsettled && m.order.target != nil {
 		return
 	}
-	m.order, m.pending = o, true
+	m.order, m.pending, m.isBehind = o, true, true
+	m.runLocked(generation)
+}
+
+func (m *Mover) adopt(p passed) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.adopted = append(m.adopted, p)
+	m.runLocked(p.to.Generation)
+}
+
+func (m *Mover) runLocked(generation int) {
 	if !m.running {
 		m.running = true
 		active.Add(1)
@@ -110,6 +143,21 @@ func (m *Mover) TakeNoMore() {
 	defer m.mu.Unlock()
 	m.orders++
 	m.order = order{cancel: m.order.cancel, noMore: m.running}
+}
+
+// Divert gives each further HTTP/1 request to a successor, if there is one. It is for processes that are about to stop.
+func (m *Mover) Divert() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.diverts, m.isBehind = true, m.running
+}
+
+// IsBehind reports whether the round has still to take an order, or connections that may be in use. That takes long if CPU time is
+// short. It is false if the app hangs.
+func (m *Mover) IsBehind() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.isBehind
 }
 
 // NoteStopSignal ends the tracing for silent connections. It would slow down a server that saves its data before it closes them.
@@ -153,15 +201,29 @@ func (m *Mover) run(generation int) {
 		logging.Event("cannot move connections", "generation", generation, "error", err.Error())
 		m.mu.Lock()
 		defer m.mu.Unlock()
+		for _, p := range m.adopted {
+			_ = unix.Close(p.client)
+		}
+		m.adopted = nil
 		m.endLocked()
 		return
 	}
 	if m.settled == nil {
-		m.settled = r.settled
+		m.settled, m.http1Ports = r.settled, r.http1Ports
 	}
-	r.settled, r.http2Ports = m.settled, m.Relayed().HTTP2Ports
+	r.settled, r.http1Ports, r.http2Ports = m.settled, m.http1Ports, m.Relayed().HTTP2Ports
 	r.beforeStop = func() { m.swaps.Or(1) }
 	for m.takeOrder(generation, r) {
+		m.mu.Lock()
+		adopted, signalled := m.adopted, m.signalled
+		m.adopted = nil
+		m.mu.Unlock() // the following may take the launcher's lock
+		for _, p := range adopted {
+			r.adopt(p, time.Now())
+		}
+		if signalled && !r.signalled {
+			r.endAnswers(time.Now())
+		}
 		r.step()
 	}
 	r.close(generation)
@@ -182,17 +244,19 @@ func (m *Mover) takeOrder(generation int, r *round) bool {
 		r.waiting, r.mustAsk, m.order = nil, false, order{}
 	} else if m.order.target != nil && !now.Before(m.order.beginAt) {
 		r.hasWeight = m.hasWeight
-		if m.order.repeats {
+		switch m.order.scope {
+		case mostActive:
 			r.repeat(m.order.target, now)
-		} else {
+		case neverTaken:
+			r.extend(m.order.target, now)
+		case unsettled:
 			r.begin(m.order.target, now)
 			r.reports = true
 		}
 		m.order = order{}
 	}
-	if m.signalled && !r.signalled {
-		r.endAnswers(time.Now())
-	}
+	r.diverts, r.successorAt = m.diverts, m.successorAt
+	m.isBehind = m.order.target != nil || r.hasMoreToTake() && r.stops.failed < maxFailed
 	m.pending = m.order.target != nil || r.pending(time.Now())
 	m.poolInUse = r.poolInUse(time.Now())
 	m.relayed.HTTP2Ports = r.http2Ports
@@ -200,13 +264,13 @@ func (m *Mover) takeOrder(generation int, r *round) bool {
 		m.relayed.Clients, r.relaysChanged = r.clients(), false
 	}
 	m.swaps.Add(m.swaps.Load() % 2)
-	if m.order.target == nil && r.idle() {
+	if m.order.target == nil && len(m.adopted) == 0 && r.idle() {
 		m.endLocked()
 	}
 	return m.running
 }
 
 func (m *Mover) endLocked() {
-	m.running, m.pending, m.order = false, false, order{}
+	m.running, m.pending, m.isBehind, m.order = false, false, false, order{}
 	active.Add(-1)
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"hotupgrade.io/launcher/internal/sockets/netfd"
 )
 
 const piecesPerTurn = 16 // so that one fast connection does not delay the others
@@ -17,17 +19,23 @@ type relay struct {
 	client, ours       int        // the client's socket, and the peer of the stand-in
 	inode, standIn     uint64     // of the client's socket and of the stand-in
 	peer               netip.Addr // of the client
-	port               uint16     // of the server
+	server             netip.AddrPort
 	toServer, toClient direction
 	reset              bool // one side has reset the connection
 	isAnswered         bool // see answers
+	clientSpokeLast    bool
+	joining            *joining // nil once the app has the stand-in
 
 	usedAt        time.Time // when it was last used, before it was taken
 	settledAt     time.Time // when its outcome was noticed
 	returnAt      time.Time // when to give it back
 	tries         int       // to give it back
 	standInSeenAt time.Time // when the app was last seen to have the stand-in
+	lookAt        time.Time // if not zero, when it needs a step although neither side has sent anything
+	heldUntil     time.Time // see round.hold
 }
+
+func (r *relay) isRemote() bool { return !netfd.IsFromThisHost(r.peer, r.server.Addr()) }
 
 type direction struct {
 	unsent []byte
@@ -38,6 +46,7 @@ type direction struct {
 // pump copies what is ready. It reports whether more may be ready.
 func (r *relay) pump(buffer []byte, now time.Time) (more bool) {
 	more = r.copy(&r.toServer, r.client, r.ours, buffer, func(piece []byte) []byte {
+		r.clientSpokeLast = true
 		return r.fromClient(piece, now)
 	})
 	return r.pumpToClient(buffer, now) || more
@@ -51,6 +60,7 @@ func (r *relay) pumpToClient(buffer []byte, now time.Time) (more bool) {
 		if len(piece) == 0 {
 			return r.release()
 		}
+		r.clientSpokeLast = false
 		return r.fromServer(piece, now)
 	})
 }

@@ -27,12 +27,21 @@ const (
 	bufferBytes = 16 << 10
 )
 
+// A scope says which of the listed connections a round takes.
+type scope int
+
+const (
+	unsettled  scope = iota
+	mostActive       // perRepeat of them
+	neverTaken
+)
+
 // A round is the state of a Mover's goroutine.
 type round struct {
 	target  Target
 	endAt   time.Time
-	mustAsk bool            // the connections have to be listed
-	few     bool            // of them, only perRepeat are taken
+	mustAsk bool // the connections have to be listed
+	scope   scope
 	waiting []candidate     // not yet taken, the most recently active first
 	settled map[uint64]bool // given back, and not worth taking again
 	relays  map[*relay]bool // true: it may have bytes to copy
@@ -43,9 +52,15 @@ type round struct {
 	beforeStop    func()
 	relaysChanged bool // since the Mover has last copied them
 	http2Ports    []uint16
-	hasWeight     bool         // see Mover.Begin
-	signalled     bool         // see Mover.NoteStopSignal
-	remembers     map[int]bool // the results of remembersPeers since the last listing
+	hasWeight     bool // see Mover.Begin
+	signalled     bool // see Mover.NoteStopSignal
+	diverts       bool // see Mover.Divert
+	http1Ports    map[uint16]bool
+	askers        map[int]bool // the results of ptrace.MayAskForPeers since the last listing
+
+	successorAt func(netip.AddrPort) Successor
+	successors  map[netip.AddrPort]Successor // its results in this step
+	passedOn    int
 
 	epoll  int
 	file   *os.File // of epoll
@@ -65,6 +80,7 @@ type round struct {
 func newRound(moved *atomic.Int64) (*round, error) {
 	r := &round{moved: moved, settled: map[uint64]bool{}, relays: map[*relay]bool{}, byFD: map[int32]*relay{}, buffer: make([]byte, bufferBytes)}
 	r.askedAt, r.beforeStop = map[netip.Addr]time.Time{}, func() {}
+	r.http1Ports, r.successors = map[uint16]bool{}, map[netip.AddrPort]Successor{}
 	var err error
 	if r.epoll, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err == nil {
 		r.file, r.raw, err = kernelfile.Pollable(r.epoll, "epoll")
@@ -79,21 +95,21 @@ func (r *round) close(generation int) {
 		logging.Event("cannot move some connections", "generation", generation, "error", r.err.Error())
 	}
 	if s := r.stops; s.count > 0 && r.reports {
-		logging.Event("moved connections", "generation", generation, "moved", r.moved.Load(), "stops", s.count,
+		logging.Event("moved connections", "generation", generation, "moved", r.moved.Load(), "passedOn", r.passedOn, "stops", s.count,
 			"stoppedMs", logging.Milliseconds(s.total), "longestStopMs", logging.Milliseconds(s.longest))
 	}
 }
 
-func (r *round) begin(target Target, now time.Time) { r.beginWith(false, target, now) }
+func (r *round) begin(target Target, now time.Time) { r.beginWith(unsettled, target, now) }
 
-func (r *round) beginWith(few bool, target Target, now time.Time) {
-	r.target, r.endAt, r.mustAsk, r.few = target, now.Add(roundTime), true, few
+func (r *round) beginWith(s scope, target Target, now time.Time) {
+	r.target, r.endAt, r.mustAsk, r.scope = target, now.Add(roundTime), true, s
 	for c := range r.relays {
 		if c.outcome == unrecognized && c.http2.confirmed() { // canceled, and not yet given back
 			c.outcome, c.settledAt = undecided, time.Time{}
 			c.http2.resume()
 		}
-		if c.outcome == undecided && !(few && c.isAnswered) { // repeated rounds would keep the app traced for a silent connection
+		if c.outcome == undecided && !(s == mostActive && c.isAnswered) { // repeated rounds would keep the app traced for a silent connection
 			c.returnAt, c.tries = r.endFor(c, now), 0
 		}
 	}
@@ -110,11 +126,11 @@ func (r *round) endFor(c *relay, now time.Time) time.Time {
 	return r.endAt
 }
 
-// endAnswers gives the connections back for which the app is traced, and takes no more of those.
+// endAnswers gives the connections back for which the app is traced, apart from those of pools. It takes no more of them.
 func (r *round) endAnswers(now time.Time) {
 	r.signalled = true
 	for c := range r.relays {
-		if c.isAnswered && c.outcome == undecided {
+		if c.isAnswered && c.outcome == undecided && !r.canPassOn(c) {
 			c.returnAt = r.endFor(c, now)
 		}
 	}
@@ -123,7 +139,16 @@ func (r *round) endAnswers(now time.Time) {
 // repeat takes the most recently active connections again. All of a large pool would be too many, and overshoot the weight.
 func (r *round) repeat(target Target, now time.Time) {
 	if !r.mustAsk && len(r.waiting) == 0 {
-		r.beginWith(true, target, now)
+		r.beginWith(mostActive, target, now)
+	}
+}
+
+// extend lists the connections again. Unless some still wait, it leaves out those that were given back.
+func (r *round) extend(target Target, now time.Time) {
+	if r.mustAsk || len(r.waiting) > 0 {
+		r.begin(target, now)
+	} else {
+		r.beginWith(neverTaken, target, now)
 	}
 }
 
@@ -141,15 +166,21 @@ func (r *round) idle() bool {
 }
 
 func (r *round) pending(now time.Time) bool {
-	mayBeMovable := r.seenMovable || !r.seenOther // the silent connections of a database are not worth a wait
 	for c := range r.relays {
 		if c.awaitsResponse(now) || c.outcome == asked && now.Sub(c.settledAt) < closeTime ||
-			mayBeMovable && c.outcome == undecided && now.Sub(c.usedAt) < reuseTime {
+			r.mayBeMovable() && c.outcome == undecided && now.Sub(c.usedAt) < reuseTime {
 			return true
 		}
 	}
+	return r.hasMoreToTake()
+}
+
+// mayBeMovable is false for a database, whose silent connections are not worth a wait.
+func (r *round) mayBeMovable() bool { return r.seenMovable || !r.seenOther }
+
+func (r *round) hasMoreToTake() bool {
 	// Each connection may need a stop of another process, and those are spaced out.
-	isWorthTaking := func(c candidate) bool { return r.seenMovable || mayBeMovable && c.idle < reuseTime }
+	isWorthTaking := func(c candidate) bool { return r.seenMovable || r.mayBeMovable() && c.idle < reuseTime }
 	return r.mustAsk || len(r.relays) < maxRelays && slices.ContainsFunc(r.waiting, isWorthTaking)
 }
 
@@ -170,7 +201,7 @@ func (r *round) step() {
 	lists := r.mustAsk
 	if lists {
 		r.waiting, r.mustAsk = r.list(), false
-		if r.few {
+		if r.scope == mostActive {
 			r.waiting = r.waiting[:min(len(r.waiting), perRepeat)]
 		}
 	}
@@ -188,13 +219,23 @@ func (r *round) step() {
 	}
 	r.await()
 	now := time.Now()
+	clear(r.successors)
 	for c, ready := range r.relays {
-		if ready || c.timed() || ending.Load() {
-			r.relays[c] = c.pump(r.buffer, now)
-			r.review(c, now)
+		if ready || c.timed() || ending.Load() || !c.lookAt.IsZero() && !now.Before(c.lookAt) {
+			r.advance(c, now)
 		}
 	}
 	r.answers.review(r.target, len(r.waiting) > 0, time.Now())
+}
+
+// advance does what is due for one relay.
+func (r *round) advance(c *relay, now time.Time) {
+	r.relays[c], c.lookAt = false, time.Time{}
+	if c.joining != nil && !r.join(c, now) || c.isBetweenRequests() && r.watch(c, now) {
+		return
+	}
+	r.relays[c] = c.pump(r.buffer, now)
+	r.review(c, now)
 }
 
 // await marks the relays that have events. It waits for at most a tick, and blocks no thread.
@@ -202,7 +243,7 @@ func (r *round) await() {
 	busy, wait := false, tick
 	for c, ready := range r.relays {
 		busy = busy || ready
-		if c.timed() && !c.toClient.ended {
+		if c.timed() && !c.toClient.ended || c.joining != nil {
 			wait = shortTick
 		}
 	}
@@ -230,8 +271,10 @@ func (r *round) review(c *relay, now time.Time) {
 		}
 	}
 	r.seenMovable = r.seenMovable || c.outcome == asked || c.awaitsResponse(now)
-	if c.http2.confirmed() && !slices.Contains(r.http2Ports, c.port) {
-		r.http2Ports = append(slices.Clip(r.http2Ports), c.port)
+	if port := c.server.Port(); c.http2.confirmed() && !slices.Contains(r.http2Ports, port) {
+		r.http2Ports = append(slices.Clip(r.http2Ports), port)
+	} else if !c.http2.confirmed() && c.outcome == asked {
+		r.http1Ports[port] = true
 	}
 	r.seenOther = r.seenOther || c.otherProtocol
 	r.harmed = r.harmed || c.toServer.ended && c.losesRequestsAtClose()
@@ -245,7 +288,9 @@ func (r *round) review(c *relay, now time.Time) {
 func (r *round) clients() map[uint64]uint64 {
 	clients := make(map[uint64]uint64, len(r.relays))
 	for c := range r.relays {
-		clients[c.standIn] = c.inode
+		if c.joining == nil {
+			clients[c.standIn] = c.inode
+		}
 	}
 	return clients
 }
@@ -264,7 +309,9 @@ func (r *round) add(c *relay) (err error) {
 func (r *round) remove(c *relay) {
 	delete(r.relays, c)
 	r.relaysChanged = true
-	if c.isAnswered {
+	if c.joining != nil {
+		r.answers.peers.Withdraw(&c.joining.Arrival)
+	} else if c.isAnswered {
 		r.answers.leave(c.standIn, time.Now())
 	}
 	for _, fd := range []int{c.client, c.ours} {

@@ -52,7 +52,7 @@ func TestStopSignalWaitsForSilentConnectionsUnlessTheOthersCannotBeMoved(t *test
 		"HTTP and another one":   {[]exchange{query, {"GET / HTTP/1.1\r\n\r\n", ok}}, true},
 	} {
 		now := time.Now()
-		r := round{moved: new(atomic.Int64), askedAt: map[netip.Addr]time.Time{}, relays: map[*relay]bool{{usedAt: now}: false}}
+		r := round{moved: new(atomic.Int64), askedAt: map[netip.Addr]time.Time{}, http1Ports: map[uint16]bool{}, relays: map[*relay]bool{{usedAt: now}: false}}
 		for _, e := range test.seen {
 			c := new(relay)
 			if e.request != "" {
@@ -141,7 +141,7 @@ func TestNoRoundIsRepeatedAfterAClientGaveUpRequests(t *testing.T) {
 	r.review(c, now)
 	active.Add(1) // as for a round that the Mover has begun
 	m.takeOrder(1, r)
-	m.beginLocked(1, order{target: func() connections.Server { return connections.Server{} }, repeats: true})
+	m.beginLocked(1, order{target: func() connections.Server { return connections.Server{} }, scope: mostActive})
 	if m.Pending() {
 		t.Error("a round is repeated")
 	}

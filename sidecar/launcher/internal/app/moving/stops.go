@@ -24,6 +24,7 @@ const (
 	maxRelays  = 1024 // at a time
 	minPerStop = 4    // connections, also if a busy machine has used up the time; a stop swaps so many at a time
 	maxTries   = 20   // to stop a process for a connection
+	maxFailed  = 3    // stops in a row, after which the app is taken to hang
 	// Each stop uses up timeFactor times its length. A round may be ahead by headStart, so a small pool moves at once.
 	timeFactor = 12
 	headStart  = time.Second
@@ -31,9 +32,10 @@ const (
 	// timeFactor times that length, its stop signal would close connections that are in use.
 	longestPause = 500 * time.Millisecond
 	// stopTime is when a stop begins no further swap. With the last swaps and the resumption, it stays below 10 ms.
-	stopTime   = 8 * time.Millisecond
-	firstRetry = 50 * time.Millisecond
-	orphanTime = 5 * time.Minute // for a client to read the rest after the app has closed
+	stopTime    = 8 * time.Millisecond
+	catchUpTime = 10 * time.Millisecond // for a server to do what is due
+	firstRetry  = 50 * time.Millisecond
+	orphanTime  = 5 * time.Minute // for a client to read the rest after the app has closed
 )
 
 var (
@@ -44,6 +46,8 @@ var (
 type stops struct {
 	count          int
 	total, longest time.Duration
+	failed         int // in a row
+	endedAt        time.Time
 	usedUntil      time.Time
 	nextAt         time.Time
 }
@@ -51,6 +55,7 @@ type stops struct {
 // record counts a stop, and sets the time of the next one. Between two stops, the app runs at least as long as it was stopped.
 func (s *stops) record(began time.Time, took time.Duration) {
 	s.count, s.total, s.longest = s.count+1, s.total+took, max(s.longest, took)
+	s.endedAt = began.Add(took)
 	ahead := max(s.usedUntil.Sub(began), 0) + min(timeFactor*took, took+longestPause)
 	s.usedUntil, s.nextAt = began.Add(ahead), began.Add(max(ahead-headStart, 2*took))
 }
@@ -61,6 +66,9 @@ type candidate struct {
 	idle  time.Duration
 	tries int
 
+	bytesIn         uint64 // when it was listed
+	clientSpokeLast bool   // at that time
+
 	isRemote   bool // its client is on another host
 	isAnswered bool // and its process may ask for that address
 }
@@ -69,10 +77,13 @@ type candidate struct {
 func (r *round) list() (found []candidate) {
 	server := r.target()
 	holders := holdersIn(server.PIDs)
-	r.remembers = map[int]bool{}
+	r.askers = map[int]bool{}
 	r.err = cmp.Or(r.err, server.EachOnPorts(func(c sockdiag.Connection) {
-		if len(holders[c.Inode]) == 1 && !r.settled[c.Inode] {
-			found = append(found, candidate{inode: c.Inode, idle: c.Idle(), isRemote: !netfd.IsFromThisHost(c.Remote.Addr(), c.Local.Addr())})
+		if isSettled, wasTaken := r.settled[c.Inode]; len(holders[c.Inode]) == 1 && !isSettled && !(wasTaken && r.scope == neverTaken) {
+			found = append(found, candidate{
+				inode: c.Inode, idle: c.Idle(), bytesIn: c.BytesIn, clientSpokeLast: c.Received < c.Sent,
+				isRemote: !netfd.IsFromThisHost(c.Remote.Addr(), c.Local.Addr()),
+			})
 		}
 	}))
 	standIns := map[uint64]bool{}
@@ -163,10 +174,10 @@ func toTryAgain(batch, postponed []candidate, err error) (again []candidate) {
 }
 
 func (r *round) mayAskForPeers(pid int) bool {
-	if _, known := r.remembers[pid]; !known {
-		r.remembers[pid] = remembersPeers(pid)
+	if _, known := r.askers[pid]; !known {
+		r.askers[pid] = ptrace.MayAskForPeers(pid)
 	}
-	return !r.remembers[pid]
+	return r.askers[pid]
 }
 
 // withinFileLimit returns for how many of so many connections the launcher has descriptors.
@@ -208,7 +219,7 @@ func (r *round) taking(from candidate) swap {
 			return netfd.None, false
 		}
 		source, destination := netfd.Ends(current)
-		c.peer, c.port = source.Addr(), destination.Port()
+		c.peer, c.server, c.clientSpokeLast = source.Addr(), destination, from.hasRequestInHand(current)
 		s, err := r.spares.take(current)
 		if err == nil {
 			standIn, c.ours, c.standIn = s.app, s.ours, s.inode
@@ -235,7 +246,7 @@ func (r *round) returnSome(now time.Time) bool {
 	var swaps []swap
 	pid := 0
 	for c := range r.relays {
-		if now.Before(c.returnAt) || len(swaps) == perStop {
+		if now.Before(c.returnAt) || c.joining != nil || len(swaps) == perStop {
 			continue
 		}
 		if holders == nil {
@@ -299,6 +310,9 @@ func (r *round) stop(pid int, swaps []swap) error {
 	r.beforeStop()
 	began, err := stopForSwaps(pid, swaps)
 	r.stops.record(began, time.Since(began))
+	if r.stops.failed++; err == nil {
+		r.stops.failed = 0
+	}
 	if procfs.Alive(pid) {
 		r.err = cmp.Or(r.err, err)
 	}

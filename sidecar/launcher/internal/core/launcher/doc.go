@@ -39,7 +39,8 @@
 //     is attached before a second member listens.
 //  3. A process generation gets no client while its weight is 0. A probe reaches it at any weight, but only from this host,
 //     and only with packet marks that no program sets by chance. (Weights do not apply to an abstract Unix name.
-//     An old process generation keeps its flows of UDP, and without a table of flows all of QUIC, until its drain ends them.)
+//     An old process generation keeps its flows of UDP, and without a table of flows all of QUIC, until its drain ends them.
+//     New handshakes do not reach it after its stop signal.)
 //  4. Until an upgrade is promoted, the launcher sends the old process generation no stop signal, except after "retire",
 //     or if the upgrade stops first. After a promotion with "hold", it waits for "retire" or the next upgrade.
 //  5. A process generation gets its stop signal only after its accept queues were empty. Connections that are queued for an
@@ -65,7 +66,8 @@
 //     the wait limit. Only the pod's own callers reach the new process before that, and only if no relay can be among them.
 //     After the release they are handed over to the process, or closed at the end of the drain time.
 //  16. A process generation that serves alone is not traced, except briefly at a bind or listen. Its connect and unlink do not
-//     reach the launcher, unless the launcher cannot trace at all.
+//     reach the launcher, unless the launcher cannot trace at all. It is traced while it answers a remote client whose
+//     connection was passed on to it.
 //  17. The ports that have only metrics do not return to a process generation that they have left, unless no fresh one can start.
 //     One without weight may stand in for a barred one, in spite of invariant 3.
 //

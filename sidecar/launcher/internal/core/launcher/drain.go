@@ -33,10 +33,9 @@ const (
 	// it gets its stop signal within 2 s.
 	rejectedQueueTime  = 400 * time.Millisecond
 	connectionInterval = 20 * time.Millisecond
-	// quicCloseTime is how long after its stop signal a process still gets QUIC, to finish requests and close its connections. New
-	// connections reach it too, and it may refuse them.
+	// quicCloseTime is how long after its stop signal a process still gets QUIC, to finish requests and close its connections.
 	quicCloseTime = 3 * time.Second
-	// rejectedStopTime is the latest time for that signal while kept connections are moved, with a margin to the 2 s.
+	// rejectedStopTime is the time for that signal while kept connections are moved, with a margin to the 2 s; but see awaitMoves.
 	rejectedStopTime = 1800 * time.Millisecond
 )
 
@@ -56,7 +55,7 @@ func (l *Launcher) DrainLocked(g *process.Generation, h protocol.Handoff) bool {
 		return false
 	}
 	if l.upgrades.rejected(g) {
-		h.LameDuck, h.StopDelay = 0, 0
+		h.LameDuck = 0
 	}
 	g.State, g.Stopped, g.Drain.Handoff, g.Drain.BeganAt = protocol.ProcessDraining, true, h, time.Now()
 	g.Notify.Watchdog.Stop()
@@ -123,13 +122,20 @@ func (l *Launcher) drain(g *process.Generation) {
 	if d.SignalledAt.IsZero() {
 		if rejected {
 			responseTime = min(responseTime, rejectedResponseTime(d.EmptyAt.Sub(d.BeganAt), len(udpQueues) > 0))
-		}
-		if d.Handoff.StopDelay > 0 && clock.Sleep(l.clock, g.Gone, d.Handoff.StopDelay-time.Since(d.BeganAt)) {
+		} else if d.Handoff.StopDelay > 0 && clock.Sleep(l.clock, g.Gone, d.Handoff.StopDelay-time.Since(d.BeganAt)) {
 			return
 		}
-		if l.awaitClients(g, max(d.Handoff.LameDuck, requestGrace)-time.Since(d.EmptyAt), queueTime, responseTime, &clients, udpQueues) {
+		if l.awaitClients(g, d, queueTime, responseTime, &clients, udpQueues) {
 			return
 		}
+	}
+	if hasQUIC {
+		l.locked(func() {
+			g.Closing = true
+			l.sockets.UpdateLocked()
+		})()
+	}
+	if d.SignalledAt.IsZero() {
 		l.locked(func() {
 			l.generations.StopLocked(g, g.StopSignal(d.Handoff))
 			d = g.Drain
@@ -160,15 +166,15 @@ func (l *Launcher) awaitHandshakes(g *process.Generation, at connections.Endpoin
 		begun.Any() && l.clock.Poll(g.Gone, listeners.HandshakeGrace, limit-time.Since(since), begun.Ended)
 }
 
-// awaitClients waits until the connections and UDP flows of a process generation have ended, or the timeout expires. It then
+// awaitClients waits until the connections and UDP flows of a process generation have ended, or its lame duck time has. It then
 // gives the remaining flows to other process generations, and counts the connections that are left. It reports whether g has
 // exited.
-func (l *Launcher) awaitClients(g *process.Generation, timeout, queueTime, responseTime time.Duration, clients *connections.Tracker, udpQueues listeners.Queues) (exited bool) {
+func (l *Launcher) awaitClients(g *process.Generation, d process.Drain, queueTime, responseTime time.Duration, clients *connections.Tracker, udpQueues listeners.Queues) (exited bool) {
 	l.mu.Lock()
 	flows := l.sockets.WatchFlowsLocked(&g.Owner, l.config.FlowIdle)
 	l.mu.Unlock()
 	var pids, idle []int // its processes; the same, once they have no clients
-	if l.clock.Poll(g.Gone, connectionInterval, timeout, func() bool {
+	if l.clock.Poll(g.Gone, connectionInterval, max(d.Handoff.LameDuck, requestGrace)-time.Since(d.EmptyAt), func() bool {
 		all := procfs.Processes()
 		l.mu.Lock()
 		pids = g.PIDsIn(all)
@@ -178,7 +184,13 @@ func (l *Launcher) awaitClients(g *process.Generation, timeout, queueTime, respo
 			idle = pids
 		}
 		return done
-	}) || l.awaitResponses(g, responseTime) {
+	}) {
+		return true
+	}
+	if idle == nil { // it may have accepted some late
+		g.Mover.Extend(g.Number, l.targetOf(g))
+	}
+	if l.awaitMoves(g, d, responseTime) {
 		return true
 	}
 	if len(udpQueues) > 0 {

@@ -1,13 +1,18 @@
 package launcher
 
 import (
+	"net/netip"
+	"slices"
 	"time"
 
+	"hotupgrade.io/launcher/internal/app/moving"
 	"hotupgrade.io/launcher/internal/core/process"
 	"hotupgrade.io/launcher/internal/kernel/savedstate"
 	"hotupgrade.io/launcher/internal/protocol"
 	"hotupgrade.io/launcher/internal/sockets/connections"
 	"hotupgrade.io/launcher/internal/sockets/netfd"
+	"hotupgrade.io/launcher/internal/sockets/sockaddr"
+	"hotupgrade.io/launcher/internal/sockets/steer"
 )
 
 const (
@@ -27,13 +32,40 @@ func (l *Launcher) moveConnectionsLocked(h protocol.Handoff, generations ...*pro
 		case g.Weight == 100:
 			g.Mover.Cancel()
 		case (h.MovesConnections() || h.Kept == protocol.KeptAuto) && g.Alive() && isTraceable(g):
-			target := func() connections.Server { return l.generations.ServerOf(g) }
-			g.Mover.Begin(g.Number, target, g.Weight > 0)
+			g.Mover.Begin(g.Number, l.targetOf(g), g.Weight > 0, l.successorAt)
 			if g.Weight > 0 && h.MovesConnections() { // each further move is a risk for some clients
-				g.Mover.Balance(g.Number, target, func() int { return l.weightOf(g) })
+				g.Mover.Balance(g.Number, l.targetOf(g), func() int { return l.weightOf(g) })
 			}
 		}
 	}
+}
+
+func (l *Launcher) targetOf(g *process.Generation) moving.Target {
+	return func() connections.Server { return l.generations.ServerOf(g) }
+}
+
+// successorAt returns the process generation that gets most new clients of an address. In a gap, none has weight.
+func (l *Launcher) successorAt(at netip.AddrPort) moving.Successor {
+	l.mu.Lock()
+	var g *process.Generation
+	for _, each := range l.generations.All {
+		if each.Alive() && each.Weight > 0 && !slices.Contains(each.Barred, at.Port()) && (g == nil || each.Weight > g.Weight) {
+			g = each
+		}
+	}
+	if g == nil {
+		l.mu.Unlock()
+		return moving.Successor{}
+	}
+	s := moving.Successor{Mover: &g.Mover, Generation: g.Number, Target: l.targetOf(g), IsInTwin: g.Remote}
+	if !g.Remote && isTraceable(g) {
+		s.Mark = &netfd.Mark{TOS: steer.ProbeTOS, TTL: steer.ProbeTTL(g.Number)}
+	}
+	l.mu.Unlock()
+	if _, accepts := l.sockets.Borrower(&g.Owner).FindListener(sockaddr.Address{Kind: sockaddr.TCP, IP: at.Addr(), Port: at.Port()}); !accepts {
+		return moving.Successor{}
+	}
+	return s
 }
 
 // weightOf returns 0 if the process generation has exited.
@@ -49,6 +81,26 @@ func (l *Launcher) weightOf(g *process.Generation) int {
 // isTraceable reports whether the self-test has shown that tracing works. It runs only for an app whose calls are trapped.
 func isTraceable(g *process.Generation) bool {
 	return g.HasExecuted() && g.Calls.Listener() != netfd.None && g.Calls.WhyNoTrace == ""
+}
+
+// awaitMoves precedes the stop signal of a drain. The process generation answers for half of responseTime, and then only finishes the
+// requests that it has. It reports whether g has exited.
+//
+// The time that the launcher needs to reach the connections does not count, because a lack of CPU time must not cost requests. A
+// version that was rolled back may also finish them for as long as the sleep of its preStop hook would have let it.
+func (l *Launcher) awaitMoves(g *process.Generation, d process.Drain, responseTime time.Duration) (exited bool) {
+	while := func(holds func() bool, timeout time.Duration) (exited bool) {
+		return timeout > 0 && holds() && l.clock.Poll(g.Gone, queueInterval, timeout, func() bool { return !holds() })
+	}
+	until := time.Now().Add(d.Handoff.Drain)
+	awaitHalf := func() (exited bool) {
+		return while(g.Mover.IsBehind, time.Until(until)) || l.awaitResponses(g, min(responseTime/2, time.Until(until)))
+	}
+	if awaitHalf() {
+		return true
+	}
+	g.Mover.Divert()
+	return awaitHalf() || while(g.Mover.Pending, d.Handoff.StopDelay-time.Since(d.BeganAt))
 }
 
 // awaitResponses waits while a response that moves a connection is due, or a pool uses up its connections. It reports whether g

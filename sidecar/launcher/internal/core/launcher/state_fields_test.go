@@ -112,7 +112,7 @@ func TestEveryFieldIsSavedOrKnownNotToBe(t *testing.T) {
 		reflect.TypeFor[sdnotify.WatchdogTimer](): {"Interval KillAt due", "Expired timer"},
 		reflect.TypeFor[listeners.Set]():          {"groups", "Config index retry shared spares tables parked waitLimit admitted open proxyUsers heldCallers hangups closed queues paths"},
 		reflect.TypeFor[listeners.Owner](): {
-			"Number PID State Weight StartedAt ListenedAt ReadyTimeout FlowsEnded Remote Barred", "ephemeral untrappedAt called",
+			"Number PID State Weight StartedAt ListenedAt ReadyTimeout FlowsEnded Remote Barred", "ephemeral untrappedAt called Closing",
 		},
 		group: {"address transport slots order overflows", "openedAt perClient unsteered followed sharedPath spares"},
 		fieldType(group, "slots"): {

@@ -107,6 +107,7 @@ type Owner struct {
 	ReadyTimeout time.Duration
 	Remote       bool     // it runs in the other container of the pod
 	FlowsEnded   bool     // its UDP flows go to other owners
+	Closing      bool     // it gets no new connections of QUIC
 	Barred       []uint16 // see barred.go; it is replaced, and never changed
 
 	ephemeral   ephemeralPorts

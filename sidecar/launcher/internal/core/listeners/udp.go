@@ -111,10 +111,7 @@ func (u *udp) steer(order []*slot) error {
 		code := steer.LocalProgram(max(slices.IndexFunc(order, (*slot).isServed), 0), sink)
 		u.attach = func(fd int) error { return steer.Attach(fd, code) }
 	} else if u.flows == nil {
-		if keeper := quicKeeper(order); keeper != nil {
-			shares = []steer.Share{{Indexes: keeper}}
-		}
-		code := steer.DatagramProgram(shares, probes)
+		code := sourcesProgram(order, shares, probes)
 		u.attach = func(fd int) error { return steer.Attach(fd, code) }
 	} else if err := u.flows.Load(flowIDs(order), flowKeepers(order), shares, probes); err != nil {
 		return err

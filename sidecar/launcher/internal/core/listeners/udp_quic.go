@@ -9,6 +9,7 @@ import (
 
 	"hotupgrade.io/launcher/internal/protocol"
 	"hotupgrade.io/launcher/internal/sockets/sockaddr"
+	"hotupgrade.io/launcher/internal/sockets/steer"
 )
 
 // A QUIC server ignores the packets of another process's connection, so a client whose flow moves hears nothing until its idle
@@ -24,16 +25,23 @@ func servesQUIC(s *slot) bool {
 	return forbids(unix.IPPROTO_IP, unix.IP_MTU_DISCOVER) || forbids(unix.IPPROTO_IPV6, unix.IPV6_MTU_DISCOVER)
 }
 
-// quicKeeper returns the members of the oldest owner that may have connections of QUIC, or nil.
-func quicKeeper(order []*slot) []int {
-	all := slices.DeleteFunc(targetsOf(order), func(t target) bool {
+// sourcesProgram gives a port to the oldest owner that may have connections of QUIC, and otherwise follows the shares.
+//
+// An owner that closes would refuse new connections, so their handshakes go to the next one. Their later packets cannot be told from
+// those of old connections. The client repeats them until the port is free.
+func sourcesProgram(order []*slot, shares []steer.Share, probes []steer.Probe) []unix.SockFilter {
+	keepers := slices.DeleteFunc(targetsOf(order), func(t target) bool {
 		hadClients := t.owner.Weight > 0 || t.owner.State != protocol.ProcessStarting && !t.owner.isDark()
 		return !hadClients || t.owner.FlowsEnded || !servesQUIC(order[t.indexes[0]])
 	})
-	if len(all) == 0 {
-		return nil
+	if len(keepers) == 0 {
+		return steer.DatagramProgram(shares, probes)
 	}
-	return slices.MinFunc(all, func(a, b target) int { return a.owner.Number - b.owner.Number }).indexes
+	slices.SortFunc(keepers, func(a, b target) int { return a.owner.Number - b.owner.Number })
+	if next := slices.IndexFunc(keepers, func(t target) bool { return !t.owner.Closing }); next > 0 {
+		return steer.QUICProgram(keepers[next].indexes, keepers[0].indexes, probes)
+	}
+	return steer.DatagramProgram([]steer.Share{{Indexes: keepers[0].indexes}}, probes)
 }
 
 func (set *Set) quicSlotsLocked(owner *Owner) (found []*slot) {

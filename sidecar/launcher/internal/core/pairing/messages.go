@@ -91,7 +91,7 @@ type generation struct {
 	Revision, Version     string
 	StartedAt, ListenedAt time.Time
 	ReadyTimeout          time.Duration
-	FlowsEnded            bool
+	FlowsEnded, Closing   bool
 	Exit, Says            string
 	DrainMS               float64
 	Cut                   int

@@ -44,11 +44,11 @@ func read(name string) (*object, error) {
 	return found, nil
 }
 
-// Segments reads only the segments of an ELF file, as the kernel and the loader do. Tools that edit a program may damage its sections.
-func Segments(raw io.ReaderAt) (*elf.File, error) { return elf.NewFile(withoutSections{raw}) }
+// segments reads only the segments of an ELF file, as the kernel and the loader do. Tools that edit a program may damage its sections.
+func segments(raw io.ReaderAt) (*elf.File, error) { return elf.NewFile(withoutSections{raw}) }
 
 func (o *object) parse(raw io.ReaderAt) error {
-	file, err := Segments(raw)
+	file, err := segments(raw)
 	if err != nil {
 		return err
 	}

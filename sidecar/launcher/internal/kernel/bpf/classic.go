@@ -26,6 +26,7 @@ const (
 	XorX       = unix.BPF_ALU | unix.BPF_XOR | unix.BPF_X
 
 	LdImmediate = unix.BPF_LD | unix.BPF_IMM
+	LdLength    = unix.BPF_LD | unix.BPF_W | unix.BPF_LEN
 )
 
 // Classic assembles a classic BPF program. Finish resolves the jumps to labels.

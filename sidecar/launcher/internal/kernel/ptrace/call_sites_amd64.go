@@ -157,3 +157,16 @@ func (c codeSearch) branchesIn(address uint64, code []byte) (targets []uint64) {
 	}
 	return targets
 }
+
+// callsIn returns where the code calls the function at this distance from its start.
+func callsIn(code []byte, function uint64) (places []int) {
+	for at := 0; ; at++ {
+		next := bytes.IndexByte(code[at:], callRelative)
+		if at += next; next < 0 || at+5 > len(code) {
+			return places
+		}
+		if uint64(at+5)+uint64(int32(binary.LittleEndian.Uint32(code[at+1:]))) == function {
+			places = append(places, at)
+		}
+	}
+}

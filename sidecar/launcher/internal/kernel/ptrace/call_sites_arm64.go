@@ -86,8 +86,20 @@ func callsByPointer(code []byte) bool {
 func (codeSearch) branchesIn(address uint64, code []byte) (targets []uint64) {
 	for at := 0; at+instructionBytes <= len(code); at += instructionBytes {
 		if word := instructionAt(code, at); word&branchMask == branch {
-			targets = append(targets, address+uint64(at)+uint64(int32(word<<6)>>6*instructionBytes))
+			targets = append(targets, address+uint64(at)+distanceOf(word))
 		}
 	}
 	return targets
 }
+
+// callsIn returns where the code calls the function at this distance from its start.
+func callsIn(code []byte, function uint64) (places []int) {
+	for at := 0; at+instructionBytes <= len(code); at += instructionBytes {
+		if word := instructionAt(code, at); word&branchMask == branch && uint64(at)+distanceOf(word) == function {
+			places = append(places, at)
+		}
+	}
+	return places
+}
+
+func distanceOf(branch uint32) uint64 { return uint64(int32(branch<<6) >> 6 * instructionBytes) }

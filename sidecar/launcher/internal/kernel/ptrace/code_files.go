@@ -52,8 +52,13 @@ func (f *functionFinder) sitesIn(pid int, code procfs.Code) callSites {
 	return known[part]
 }
 
-// searchCode reads the file if it can, because the process would keep each page that is read from its memory.
-func searchCode(pid int, code procfs.Code, number uint32) callSites {
+func searchCode(pid int, code procfs.Code, number uint32) (sites callSites) {
+	withCode(pid, code, func(search codeSearch) { sites = search.sitesOf(number) })
+	return sites
+}
+
+// withCode reads the file if it can, because the process would keep each page that is read from its memory.
+func withCode(pid int, code procfs.Code, use func(codeSearch)) {
 	memory := memoryOf(pid)
 	search := codeSearch{table: table{code.Start, code.End - code.Start, memory}, pointerAt: func(address uint64) uint64 {
 		if raw := memory(address, 8); raw != nil {
@@ -67,7 +72,7 @@ func searchCode(pid int, code procfs.Code, number uint32) callSites {
 			search.size, search.read = part.size, readerOf(file, code)
 		}
 	}
-	return search.sitesOf(number)
+	use(search)
 }
 
 // readerOf reads code from its file. A result that is larger than a function's body is valid until the next such one.

@@ -17,7 +17,7 @@ import (
 //	follow_breakpoints.go  how a thread stops only at the marked calls
 //	follow_rest.go         when a busy thread stops less often
 //	follow_write.go        how a write goes on that a stop has ended early
-//	follow_peers.go        how a socket gets another address for its peer
+//	follow_peers.go        how a socket gets another address for its peer; peer_askers.go says who needs that
 //	follow_signal.go       which thread gets a signal
 //	follow_lend.go         how the rest of this package gets a thread that is followed
 

@@ -20,12 +20,48 @@ var errOtherPeers = errors.New("cannot trace the app: a process also belongs to 
 type Peers struct {
 	mu        sync.Mutex
 	addresses map[uint64][]byte // a struct sockaddr, by the socket's inode
+	expected  map[*Arrival][]byte
+}
+
+// An Arrival is a connection that one of the processes is about to accept.
+type Arrival struct {
+	Find  func() (inode uint64) // returns 0 until a process has accepted it, traced or not
+	inode uint64
+}
+
+// Expect is Set for the socket that a process will get, and also corrects the result of accept(2).
+func (p *Peers) Expect(a *Arrival, address []byte) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.expected == nil {
+		p.expected = map[*Arrival][]byte{}
+	}
+	p.expected[a] = address
+}
+
+// InodeOf returns 0 until a process has accepted the connection, and has got its address.
+func (p *Peers) InodeOf(a *Arrival) uint64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return a.inode
+}
+
+// Withdraw undoes Expect. Find is not called afterwards.
+func (p *Peers) Withdraw(a *Arrival) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.expected, a)
+	delete(p.addresses, a.inode)
 }
 
 // Set gives a socket the peer of another one, of the same family.
 func (p *Peers) Set(inode uint64, address []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.setLocked(inode, address)
+}
+
+func (p *Peers) setLocked(inode uint64, address []byte) {
 	if p.addresses == nil {
 		p.addresses = map[uint64][]byte{}
 	}
@@ -43,7 +79,7 @@ func (p *Peers) Forget(inode uint64) {
 func (p *Peers) IsEmpty() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.addresses) == 0
+	return len(p.addresses)+len(p.expected) == 0
 }
 
 func (p *Peers) of(inode uint64) []byte {
@@ -118,12 +154,16 @@ func (f *follower) inheritedPeers(pid int) *Peers {
 // peerArguments returns the pointers to the address and to its length, if the call asks for a socket's peer.
 func (c systemCall) peerArguments() (address, length uintptr, found bool) {
 	switch a := c.args; {
-	case c.number == unix.SYS_GETPEERNAME:
+	case c.number == unix.SYS_GETPEERNAME, c.accepts():
 		return uintptr(a[1]), uintptr(a[2]), true
 	case c.number == unix.SYS_GETSOCKOPT && int32(a[1]) == unix.SOL_SOCKET && int32(a[2]) == unix.SO_PEERNAME:
 		return uintptr(a[3]), uintptr(a[4]), true
 	}
 	return 0, 0, false
+}
+
+func (c systemCall) accepts() bool {
+	return c.number == unix.SYS_ACCEPT || c.number == unix.SYS_ACCEPT4
 }
 
 // noteRoomForPeer is called at the start of a call. At its end, the kernel has replaced that length with the address's.
@@ -137,16 +177,44 @@ func (t *followedThread) noteRoomForPeer() {
 	}
 }
 
+// givePeer writes an address to where the thread's call has put the kernel's.
+func (t *followedThread) givePeer(at uintptr, address []byte) bool {
+	return t.roomForPeer == 0 || t.roomForPeer > 0 && writeMemory(t.tid, at, address[:min(len(address), t.roomForPeer)]) == nil
+}
+
+// correctArrival is called when the thread has accepted a connection.
+func (t *followedThread) correctArrival(fd int, at uintptr) {
+	p := t.peers
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.expected) == 0 {
+		return
+	}
+	inode, err := procfs.SocketInode(uint32(t.tid), fd)
+	for a, address := range p.expected {
+		if err == nil && a.Find() == inode && (at == 0 || t.givePeer(at, address)) {
+			a.inode = inode
+			p.setLocked(inode, address)
+			delete(p.expected, a)
+		}
+	}
+}
+
 // correctPeer is called at the end of a call that has succeeded. If the process has forbidden its inspection meanwhile, the call
 // fails, because its result may be wrong.
-func (t *followedThread) correctPeer() {
-	at, _, found := systemCall{t.call, t.args}.peerArguments()
-	if !found || t.peers == nil || t.roomForPeer == 0 {
+func (t *followedThread) correctPeer(result int) {
+	call := systemCall{t.call, t.args}
+	at, _, found := call.peerArguments()
+	if !found || t.peers == nil {
+		return
+	}
+	if call.accepts() {
+		t.correctArrival(result, at)
 		return
 	}
 	inode, err := procfs.SocketInode(uint32(t.tid), int(int32(t.args[0])))
 	address := t.peers.of(inode)
-	if err == nil && (address == nil || t.roomForPeer > 0 && writeMemory(t.tid, at, address[:min(len(address), t.roomForPeer)]) == nil) {
+	if t.roomForPeer == 0 || err == nil && (address == nil || t.givePeer(at, address)) {
 		return
 	}
 	t.changeRegisters(func(r *unix.PtraceRegs) { setResult(r, -int64(unix.ENOBUFS)) })

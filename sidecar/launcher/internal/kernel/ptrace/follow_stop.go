@@ -122,8 +122,8 @@ func (f *follower) observeCall(t *followedThread) {
 			t.endWrite(int64(info.value))
 			return
 		}
-		if info.value == 0 {
-			t.correctPeer()
+		if int64(info.value) >= 0 {
+			t.correctPeer(int(info.value))
 		}
 		f.leave(t, int64(info.value))
 		f.restAfter(t, int64(info.value))

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
+	"sort"
 
 	"hotupgrade.io/launcher/internal/kernel/procfs"
 )
@@ -31,32 +32,55 @@ func isGo(program *elf.File) bool {
 	return program.Section(".go.buildinfo") != nil || program.Section(".gopclntab") != nil
 }
 
-// findGoFunctions returns the addresses that the functions of the marks have in the file, or nil if one is missing. In the
-// process, all addresses are higher by shift.
-func findGoFunctions(pid int, program *elf.File, shift uint64, marks Marks) (addresses []uint64) {
+// A goModule has the tables of a process.
+type goModule struct {
+	names, records, functions table
+	firstAddress              uint64 // of a function
+}
+
+// goModuleOf finds the tables. In the process, all addresses are higher by shift than in the file.
+func goModuleOf(pid int, program *elf.File, shift uint64) (m goModule, found bool) {
 	read := memoryOf(pid)
 	data := program.Section(".go.module") // since Go 1.26
 	if data == nil {
 		data = program.Section(".noptrdata")
 	}
 	if data == nil {
-		return nil
+		return m, false
 	}
 	module := findModule(read(data.Addr+shift, min(data.Size, maxDataBytes)), read)
 	if module == nil {
-		return nil
+		return m, false
 	}
 	tableAt := func(field int, entryBytes uint64) table {
 		return table{wordAt(module, field), entryBytes * wordAt(module, field+1), read}
 	}
-	names, isWhole := offsetsOfNames(tableAt(moduleNames, 1), slices.Concat(marks.GoFunctions, marks.GoBypasses))
-	if !isWhole || slices.ContainsFunc(marks.GoFunctions, func(name string) bool { _, found := names[name]; return !found }) {
+	return goModule{tableAt(moduleNames, 1), tableAt(moduleRecords, 1), tableAt(moduleFunctions, 8), wordAt(module, moduleFirstAddress)}, true
+}
+
+// findGoFunctions returns the addresses that the functions of the marks have in the file, or nil if one is missing.
+func findGoFunctions(pid int, program *elf.File, shift uint64, marks Marks) (addresses []uint64) {
+	module, found := goModuleOf(pid, program, shift)
+	names, isWhole := offsetsOfNames(module.names, slices.Concat(marks.GoFunctions, marks.GoBypasses))
+	if !found || !isWhole || slices.ContainsFunc(marks.GoFunctions, func(name string) bool { _, found := names[name]; return !found }) {
 		return nil
 	}
-	for _, offset := range offsetsOfFunctions(tableAt(moduleFunctions, 8), tableAt(moduleRecords, 1), slices.Collect(maps.Values(names))) {
-		addresses = append(addresses, wordAt(module, moduleFirstAddress)+offset-shift)
+	for _, offset := range offsetsOfFunctions(module.functions, module.records, slices.Collect(maps.Values(names))) {
+		addresses = append(addresses, module.firstAddress+offset-shift)
 	}
 	return addresses
+}
+
+// nameAt returns the name of the function that has an address, or "". The last entry of the table is only the end of the code.
+func (m goModule) nameAt(address uint64) string {
+	count, first := int(m.functions.size/8), m.functions.number(0)
+	next := sort.Search(count, func(i int) bool { return m.firstAddress+m.functions.number(8*uint64(i))-first > address })
+	if next == 0 || next == count {
+		return ""
+	}
+	record := m.functions.number(8*uint64(next-1) + 4)
+	name, _, _ := bytes.Cut(m.names.part(m.records.number(record+4), maxNameBytes), []byte{0})
+	return string(name)
 }
 
 // A table is a part of the app's memory. That of a large program has many megabytes.
@@ -81,6 +105,14 @@ func (t table) part(offset, size uint64) []byte {
 		return nil
 	}
 	return t.read(t.address+offset, min(size, t.size-offset))
+}
+
+// number returns the 32 bits at an offset, or 0 after an error.
+func (t table) number(offset uint64) uint64 {
+	if raw := t.part(offset, 4); len(raw) == 4 {
+		return uint64(binary.NativeEndian.Uint32(raw))
+	}
+	return 0
 }
 
 // offsetsOfNames returns those of the wanted names that the table has. Each name there ends with a zero.

@@ -26,8 +26,8 @@ type Relayed struct {
 	HTTP2Ports []uint16
 }
 
-// isIdle reports whether a connection looks like one of HTTP after a response.
-func (r Relayed) isIdle(c sockdiag.Connection) bool {
+// IsIdle reports whether a connection looks like one of HTTP after a response.
+func (r Relayed) IsIdle(c sockdiag.Connection) bool {
 	serverLead := c.Received - c.Sent
 	if slices.Contains(r.HTTP2Ports, c.Local.Port()) { // its frames are short, and a client acknowledges some
 		return serverLead.Abs() <= answerTime

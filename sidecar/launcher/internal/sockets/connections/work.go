@@ -42,7 +42,7 @@ func ActivityOf(s Server, metrics []uint16, now time.Time) (a Activity) {
 		case s.Endpoints.HasPort(c.Local.Port()):
 			a.User = latest(a.User, now.Add(-c.Idle()))
 			if c.In+c.Out > 0 && !slices.Contains(metrics, c.Local.Port()) {
-				a.Clients = append(a.Clients, Client{c.Inode, c.Silence, s.Relayed.isIdle(c)})
+				a.Clients = append(a.Clients, Client{c.Inode, c.Silence, s.Relayed.IsIdle(c)})
 			}
 		case s.opens(c, listening):
 			a.Outgoing = latest(a.Outgoing, now.Add(-c.Idle()))

@@ -73,7 +73,7 @@ func TestSilentConnectionIsIdleOnlyIfItLooksLikeHTTPAfterAResponse(t *testing.T)
 			Local:   netip.AddrPortFrom(netip.IPv6Loopback(), c.port),
 			Silence: sockdiag.Silence{Sent: time.Hour, Received: time.Hour + c.serverLead}, Segments: sockdiag.Segments{In: c.segments, Out: 1}, BytesIn: c.bytes,
 		}
-		if got := (Relayed{HTTP2Ports: []uint16{9000}}).isIdle(connection); got != c.want {
+		if got := (Relayed{HTTP2Ports: []uint16{9000}}).IsIdle(connection); got != c.want {
 			t.Errorf("%s: idle is %v, want %v", name, got, c.want)
 		}
 	}

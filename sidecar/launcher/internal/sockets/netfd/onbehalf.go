@@ -37,6 +37,11 @@ func ConnectOnBehalf(client, fd int) error {
 	if !IsFromThisHost(AddrPortOf(from).Addr(), AddrPortOf(to).Addr()) {
 		return errWouldGainTrust
 	}
+	return ConnectFrom(fd, from, to)
+}
+
+// ConnectFrom starts to connect the TCP socket fd from any port of an address.
+func ConnectFrom(fd int, from, to unix.Sockaddr) error {
 	_ = unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, 0) // an IPv4 client of [::]
 	if err := unix.Bind(fd, AnyPort(from)); err != nil {
 		return err

@@ -7,6 +7,7 @@ package sockdiag
 import (
 	"encoding/binary"
 	"errors"
+	"math"
 	"net/netip"
 	"syscall"
 	"time"
@@ -33,6 +34,8 @@ const (
 	diagRemotePort   = 6                        // id.idiag_dport
 	diagRemote       = 24                       // id.idiag_dst
 	diagInterface    = 40                       // id.idiag_if: the bound device, or 0
+	diagCookie       = 44                       // id.idiag_cookie
+	diagStateAt      = 1                        // idiag_state
 	diagInode        = 68
 	extensionsAt     = unix.SizeofNlMsghdr + 2 // idiag_ext
 	diagInfo         = 2                       // INET_DIAG_INFO: an attribute with struct tcp_info
@@ -94,15 +97,39 @@ func EachWithSegments(family int, fn func(inode uint64, port uint16, segments ui
 func EachConnectionOf(family int, fn func(Connection)) error {
 	request := diagRequest(byte(family), tcpEstablished)
 	request[extensionsAt] = 1 << (diagInfo - 1)
-	return queryInet(func(message []byte) {
-		attributes := message[diagMessageBytes:]
-		c := Connection{Inode: inodeIn(message), Local: sourceIn(message), Remote: addressIn(message, diagRemote, diagRemotePort), Silence: silenceIn(attributes)}
-		if info := infoIn(attributes); len(info) >= segmentsOutAt+4 {
-			c.In, c.Out = binary.NativeEndian.Uint32(info[segmentsInAt:]), binary.NativeEndian.Uint32(info[segmentsOutAt:])
-			c.BytesIn = binary.NativeEndian.Uint64(info[bytesInAt:])
+	return queryInet(func(message []byte) { fn(connectionIn(message)) }, request)
+}
+
+// ConnectionAt returns the connection with these addresses, or the zero one. It does not walk the kernel's table.
+func ConnectionAt(local, remote netip.AddrPort) (c Connection) {
+	request := diagRequest(unix.AF_INET6)
+	if local.Addr().Is4() { // this also finds an IPv4 client of [::]
+		request = diagRequest(unix.AF_INET)
+	}
+	request[extensionsAt] = 1 << (diagInfo - 1)
+	binary.NativeEndian.PutUint16(request[6:], unix.NLM_F_REQUEST)
+	id := request[unix.SizeofNlMsghdr+diagRequestPort-diagSourcePort:] // so that the offsets of a response apply
+	binary.BigEndian.PutUint16(id[diagSourcePort:], local.Port())
+	binary.BigEndian.PutUint16(id[diagRemotePort:], remote.Port())
+	copy(id[diagSource:], local.Addr().AsSlice())
+	copy(id[diagRemote:], remote.Addr().AsSlice())
+	binary.NativeEndian.PutUint64(id[diagCookie:], math.MaxUint64) // INET_DIAG_NOCOOKIE
+	_ = queryInet(func(message []byte) {
+		if message[diagStateAt] != tcpListen { // the kernel returns the listener if there is no such connection
+			c = connectionIn(message)
 		}
-		fn(c)
 	}, request)
+	return c
+}
+
+func connectionIn(message []byte) Connection {
+	attributes := message[diagMessageBytes:]
+	c := Connection{Inode: inodeIn(message), Local: sourceIn(message), Remote: addressIn(message, diagRemote, diagRemotePort), Silence: silenceIn(attributes)}
+	if info := infoIn(attributes); len(info) >= segmentsOutAt+4 {
+		c.In, c.Out = binary.NativeEndian.Uint32(info[segmentsInAt:]), binary.NativeEndian.Uint32(info[segmentsOutAt:])
+		c.BytesIn = binary.NativeEndian.Uint64(info[bytesInAt:])
+	}
+	return c
 }
 
 // silenceIn returns zeros if the attributes have no tcp_info.

@@ -45,6 +45,24 @@ func DatagramProgram(shares []Share, probes []Probe) []unix.SockFilter {
 	return a.Finish()
 }
 
+// QUICProgram is like DatagramProgram, with other members for the packets of handshakes. Only those have a long header; see RFC 8999,
+// section 5. The kernel runs the program on the datagram's payload.
+func QUICProgram(handshakes, others []int, probes []Probe) []unix.SockFilter {
+	const longHeader = 0x80
+	a := &bpf.Classic{}
+	findProbe(a, probes, false)
+	hashSource(a)
+	a.Op(bpf.Tax, 0)
+	a.Op(bpf.LdLength, 0)
+	a.SkipIf(bpf.JeqK, 0, "others")
+	a.Op(bpf.LdByteAbs, 0)
+	a.SkipUnless(bpf.JgeK, longHeader, "others")
+	memberOf(a, runsOf(handshakes, nil), len(handshakes))
+	a.Label("others")
+	memberOf(a, runsOf(others, nil), len(others))
+	return a.Finish()
+}
+
 // drawMember emits code that selects a member from the 32-bit number that draw loads. The high half selects the share,
 // and the low half a member of that share. Additional members cost no time, and cost instructions only if their indexes
 // are not consecutive.

@@ -1,0 +1,234 @@
+package moving
+
+import (
+	"cmp"
+	"errors"
+	"net/netip"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"hotupgrade.io/launcher/internal/kernel/procfs"
+	"hotupgrade.io/launcher/internal/kernel/ptrace"
+	"hotupgrade.io/launcher/internal/sockets/connections"
+	"hotupgrade.io/launcher/internal/sockets/netfd"
+	"hotupgrade.io/launcher/internal/sockets/sockdiag"
+)
+
+// A pool may use a silent connection at any time, and no response can ask it to reconnect before that. If the server is about to
+// stop by then, or has closed its end, the request would be lost. So the launcher looks at it without taking it from the socket,
+// and passes the socket to the Mover of a process generation with weight. That one connects to its own listener, and relays as usual.
+
+const (
+	// holdTime is how long a pool keeps a connection that the server has closed. A silent stream looks the same, and its client
+	// must learn of the end about as soon as after a preStop sleep.
+	holdTime = 5 * time.Second
+	// restTime tells a connection in a pool from a response that ends with its connection.
+	restTime = 500 * time.Millisecond
+	joinTime = 30 * time.Second // for the successor to accept
+)
+
+var errNotAccepted = errors.New("cannot pass a request on: the process has not accepted its connection")
+
+// A Successor is the process generation that gets the new clients of an address. The zero value stands for none.
+type Successor struct {
+	Mover      *Mover
+	Generation int
+	Target     Target
+	Mark       *netfd.Mark // nil if it cannot be traced, so that it would see the pod in the place of a remote client
+	IsInTwin   bool
+}
+
+// A passed connection has an unread request, and is on its way to a successor.
+type passed struct {
+	client int
+	to     Successor
+}
+
+// A joining relay waits until the successor has accepted its connection.
+type joining struct {
+	ptrace.Arrival
+	until      time.Time
+	hasKnocked bool
+}
+
+// isBetweenRequests reports whether the launcher and the server have nothing in hand, so that another server could go on.
+func (c *relay) isBetweenRequests() bool {
+	return !c.heldUntil.IsZero() || c.outcome == undecided && !c.clientSpokeLast && !c.requested && !c.http2.confirmed() &&
+		!c.toServer.ended && !c.toClient.ended && len(c.toServer.unsent)+len(c.toClient.unsent) == 0
+}
+
+// hasRequestInHand reports whether the app has read something from the socket that it has not answered.
+func (from candidate) hasRequestInHand(socket int) bool {
+	info, infoErr := unix.GetsockoptTCPInfo(socket, unix.IPPROTO_TCP, unix.TCP_INFO)
+	unread, err := unix.IoctlGetUint32(socket, unix.SIOCINQ)
+	if cmp.Or(infoErr, err) != nil {
+		return true
+	}
+	return info.Last_data_recv < info.Last_data_sent && (from.clientSpokeLast || info.Bytes_received-uint64(unread) != from.bytesIn)
+}
+
+// peek returns what has arrived at one of the relay's sockets, and leaves it there.
+func (c *relay) peek(fd int, buffer []byte) (piece []byte, ended bool) {
+	n, _, err := unix.Recvfrom(fd, buffer, unix.MSG_DONTWAIT|unix.MSG_PEEK)
+	if errors.Is(err, unix.EAGAIN) {
+		return nil, false
+	}
+	c.reset = c.reset || err != nil // the kernel reports that only once
+	return buffer[:max(n, 0)], n <= 0
+}
+
+// watch handles a relay that is between two requests. It returns false if the relay is to copy as usual.
+func (r *round) watch(c *relay, now time.Time) (isHandled bool) {
+	response, serverEnded := c.peek(c.ours, r.buffer)
+	if len(response) > 0 {
+		return false
+	}
+	request, clientEnded := c.peek(c.client, r.buffer)
+	switch caughtUpAt := r.stops.endedAt.Add(catchUpTime); {
+	case clientEnded:
+	case len(request) == 0:
+		return !serverEnded || r.hold(c, now)
+	case requestMethod(request) == "":
+	case serverEnded || r.diverts:
+		return r.passOn(c)
+	case now.Before(caughtUpAt) && now.Sub(c.usedAt) >= reuseTime:
+		c.lookAt = caughtUpAt // the server's idle timeout may have expired during the stop
+		return true
+	}
+	return false
+}
+
+// successorOf asks once in each step, because that takes the launcher's lock.
+func (r *round) successorOf(c *relay) (_ Successor, found bool) {
+	s, known := r.successors[c.server]
+	if !known && r.successorAt != nil {
+		s = r.successorAt(c.server)
+		r.successors[c.server] = s
+	}
+	return s, s.Mover != nil && (!c.isRemote() || s.Mark != nil)
+}
+
+// canPassOn reports whether a connection seems to rest in a pool of HTTP/1, and a successor would answer its next request.
+func (r *round) canPassOn(c *relay) bool {
+	if _, found := r.successorOf(c); !found || !r.http1Ports[c.server.Port()] || !c.isBetweenRequests() {
+		return false
+	}
+	source, _ := netfd.Ends(c.client)
+	counters := sockdiag.ConnectionAt(c.server, source)
+	return counters.Sent >= restTime && connections.Relayed{}.IsIdle(counters)
+}
+
+// hold reports whether the client is not yet to learn that the server has closed.
+//
+// Only the pod's own proxy is held. A remote client's connection may have begun with a PROXY header, without which the successor would
+// refuse its request. And the container of a twin is replaced only after its last relay.
+func (r *round) hold(c *relay, now time.Time) bool {
+	s, found := r.successorOf(c)
+	if c.heldUntil.IsZero() {
+		if c.isRemote() || s.IsInTwin || c.reset || !r.canPassOn(c) {
+			return false
+		}
+		c.heldUntil = now.Add(holdTime)
+		_ = unix.Shutdown(c.ours, unix.SHUT_WR) // a server may wait for that
+	}
+	c.lookAt = now.Add(lookInterval)
+	return found && now.Before(c.heldUntil) && !c.toClient.ended
+}
+
+// passOn gives the client's socket to a successor, if there is one. The server sees its client leave.
+func (r *round) passOn(c *relay) bool {
+	s, found := r.successorOf(c)
+	if !found || c.toClient.ended {
+		return false
+	}
+	client, err := unix.FcntlInt(uintptr(c.client), unix.F_DUPFD_CLOEXEC, 0)
+	if err != nil {
+		return false
+	}
+	r.remove(c)
+	r.moved.Add(1)
+	r.passedOn++
+	s.Mover.adopt(passed{client, s})
+	return true
+}
+
+// adopt begins to relay between a client and the round's processes. After an error, the client is reset.
+func (r *round) adopt(p passed, now time.Time) {
+	r.target = p.to.Target
+	source, server := netfd.Ends(p.client)
+	c := &relay{client: p.client, ours: netfd.None, peer: source.Addr(), server: server, returnAt: now.Add(joinTime), lookAt: now}
+	c.inode, _ = procfs.OwnInode(p.client)
+	c.joining, c.isAnswered = &joining{until: c.returnAt}, c.isRemote()
+	request, _ := c.peek(c.client, r.buffer)
+	n, _, _ := unix.Recvfrom(c.client, request, unix.MSG_DONTWAIT)
+	c.toServer.unsent = slices.Clone(c.fromClient(request[:max(n, 0)], now))
+	err := r.connect(c, p.to.Mark)
+	if err = cmp.Or(err, r.add(c)); err != nil || n <= 0 {
+		r.giveUp(c, err)
+	}
+}
+
+// connect connects a relay to the listener of its address. The process gets a remote client's address when it accepts.
+func (r *round) connect(c *relay, mark *netfd.Mark) error {
+	to, err := unix.Getsockname(c.client)
+	if err != nil {
+		return err
+	}
+	family, _ := unix.GetsockoptInt(c.client, unix.SOL_SOCKET, unix.SO_DOMAIN)
+	if c.ours, err = unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0); err != nil {
+		return err
+	}
+	_ = unix.SetsockoptInt(c.ours, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
+	ours := c.ours
+	c.joining.Find = func() uint64 { return otherEnd(ours) }
+	if !c.isAnswered {
+		return netfd.ConnectOnBehalf(c.client, c.ours)
+	}
+	if mark == nil { // the client has just reset its connection, which has no source then
+		return unix.ENOTCONN
+	}
+	if err := cmp.Or(r.answers.begin(r.target().PIDs), r.answers.expect(&c.joining.Arrival, c.client)); err != nil {
+		return err
+	}
+	mark.SetTemporarily(c.ours, family) // another process generation may have weight, too
+	return netfd.ConnectFrom(c.ours, to, to)
+}
+
+// join reports whether the relay may begin. The request is held back until then, because a process that is not traced would take
+// a remote client for the pod. Only its first byte is sent, without which a listener with TCP_DEFER_ACCEPT shows nothing.
+func (r *round) join(c *relay, now time.Time) bool {
+	j := c.joining
+	if !j.hasKnocked && len(c.send(&c.toServer, c.ours, c.toServer.unsent[:1])) == 0 {
+		j.hasKnocked, c.toServer.unsent = true, c.toServer.unsent[1:]
+	}
+	if c.isAnswered {
+		c.standIn = r.answers.peers.InodeOf(&j.Arrival)
+	} else {
+		c.standIn = j.Find()
+	}
+	if c.standIn != 0 {
+		c.joining, c.returnAt, r.relaysChanged = nil, now.Add(tracedTime), true
+	} else if _, ended := c.peek(c.ours, r.buffer); ended || c.reset || now.After(j.until) {
+		r.giveUp(c, errNotAccepted)
+	} else {
+		c.lookAt = now.Add(shortTick)
+	}
+	return c.joining == nil
+}
+
+func (r *round) giveUp(c *relay, err error) {
+	r.err, c.reset = cmp.Or(r.err, err), true
+	c.prepareClose()
+	r.remove(c)
+}
+
+// otherEnd returns the inode of the socket to which fd is connected, or 0 if no process has accepted that yet.
+func otherEnd(fd int) uint64 {
+	if peer, own := netfd.Ends(fd); peer != (netip.AddrPort{}) {
+		return sockdiag.ConnectionAt(peer, own).Inode
+	}
+	inode, _ := procfs.OwnInode(fd)
+	return sockdiag.UnixPeer(inode)
+}

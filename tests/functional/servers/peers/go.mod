@@ -1,0 +1,3 @@
+module hotupgrade.io/tests/servers/peers
+
+go 1.26
