@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -15,6 +16,7 @@ import (
 
 	"hotupgrade.io/launcher/internal/control/cli"
 	"hotupgrade.io/launcher/internal/control/gap"
+	"hotupgrade.io/launcher/internal/control/pace"
 	"hotupgrade.io/launcher/internal/protocol"
 )
 
@@ -44,6 +46,8 @@ type gate struct {
 
 	startup      *gate // the startup probe, which must pass first; nil if there is none, or the kubelet sends it
 	delay, limit uint  // of a startup probe: the seconds before its first try, and until it has failed
+
+	pace *pace.Probe // nil if the kubelet keeps the period and the thresholds
 }
 
 // mainGate answers a probe of the kubelet. During the gap of a stop-first upgrade, see inGap. At any other time,
@@ -53,6 +57,14 @@ func mainGate(args []string) int {
 	if err != nil {
 		return cli.UsageError(err)
 	}
+	if g.pace != nil {
+		return g.pace.Run(g.try, g.inGap)
+	}
+	return g.try()
+}
+
+// try returns the exit code of one probe.
+func (g gate) try() int {
 	if code, decided := g.inGap(); decided {
 		return code
 	}
@@ -98,6 +110,9 @@ func parseGate(args []string) (g gate, err error) {
 	flags.UintVar(&g.remote, "remote", 0, "`SECONDS`: let the launcher that serves run the command, in its container and for so long")
 	flags.StringVar(&g.once, "once", "", "`FILE`: is written at the first success; while it exists, the pod's own probe is not run")
 	flags.StringVar(&g.unreachable, "unreachable", "", "`FILE`: exists while the kubelet cannot reach the pod; the probe then fails")
+	flags.Func("pace", "`JSON`: the period and thresholds, if this command keeps them in the kubelet's place; it fails when the app restarts", func(text string) error {
+		return json.Unmarshal([]byte(text), &g.pace)
+	})
 	addStartupFlag(flags, &g.startup)
 	flags.UintVar(&g.delay, "delay", 0, "`SECONDS`: in --startup, the time from the container's start to the first try")
 	flags.UintVar(&g.limit, "limit", 0, "`SECONDS`: in --startup, the time from the container's start until the probe has failed")

@@ -9,17 +9,16 @@ import (
 	"slices"
 	"time"
 
-	"hotupgrade.io/launcher/internal/control/agentrestart"
 	"hotupgrade.io/launcher/internal/control/cli"
 	"hotupgrade.io/launcher/internal/control/client"
 	"hotupgrade.io/launcher/internal/control/config"
+	"hotupgrade.io/launcher/internal/control/pace"
 	"hotupgrade.io/launcher/internal/protocol"
 )
 
 const (
 	startedFile = "started" // beside the socket, in a volume that outlasts the container but not the node's restart
 	readyPause  = 100 * time.Millisecond
-	quickStart  = 2 * time.Second // an app that is ready by then is ready before a new container of the agent
 )
 
 // mainHook is a hook of a container in a pod with a twin. The kubelet also runs hooks when an upgrade restarts an idle
@@ -77,10 +76,9 @@ func mainHook(args []string) int {
 			probe.Port, probe.Timeout = uint16(*port), min(seconds(*timeout), max(left, readyPause))
 			return probe.Passes(s)
 		}
-		first, deadline := start.Add(seconds(*delay)), start.Add(seconds(*limit))
-		if !agentrestart.TakeStop(socket) || !awaitReadyOrResetProbe(socket, passes, first) {
-			awaitReady(socket, passes, first, deadline)
-		}
+		awaitReady(socket, passes, start.Add(seconds(*delay)), start.Add(seconds(*limit)))
+	} else if awaitsReady {
+		pace.NoteStart(socket)
 	}
 	if *sleep != 0 && partOf(askStatus(socket, start.Add(describeTimeout))) != protocol.PartIdle {
 		time.Sleep(time.Until(start.Add(seconds(*sleep))))
@@ -120,32 +118,25 @@ func stillServes(socket string) bool {
 // A readiness probe gets the launcher's status, and the time that it may take.
 type readyCheck func(s *protocol.LauncherStatus, left time.Duration) bool
 
-// awaitReadyOrResetProbe is for a restart that the kubelet has not reported: see the package agentrestart. It reports whether the
-// hook can end. A launcher that is slow to answer may be a part of an upgrade, which must leave the pod ready.
-func awaitReadyOrResetProbe(socket string, passes readyCheck, first time.Time) bool {
-	if awaitReady(socket, passes, first, time.Now().Add(quickStart)) {
-		return true
-	}
-	s := askStatus(socket, time.Now().Add(describeTimeout))
-	return s != nil && partOf(s) == protocol.PartAlone && currentGap() == nil && agentrestart.Request(socket)
-}
-
-// awaitReady returns false at the deadline. It returns at once during a gap, or if the other container has the app: then an
-// upgrade has restarted this one.
-func awaitReady(socket string, passes readyCheck, first, deadline time.Time) bool {
-	for ; time.Now().Before(deadline); time.Sleep(readyPause) {
-		if currentGap() != nil {
-			return true
-		}
+// awaitReady returns when the app is ready, or when the kubelet knows that it is not: see the package pace. It returns at once
+// during a gap, or if the other container has the app: then an upgrade has restarted this one, and the pod must stay ready.
+func awaitReady(socket string, passes readyCheck, first, deadline time.Time) {
+	for isNoted := false; time.Now().Before(deadline) && currentGap() == nil; time.Sleep(readyPause) {
 		s := askStatus(socket, deadline)
 		if s == nil {
 			continue // the hook starts at the same time as the launcher
 		}
-		if partOf(s) != protocol.PartAlone || time.Now().After(first) && passes(s, time.Until(deadline)) {
-			return true
+		if partOf(s) != protocol.PartAlone {
+			return
+		}
+		if !isNoted {
+			pace.NoteStart(socket)
+			isNoted = true
+		}
+		if pace.IsNoticed(socket) || time.Now().After(first) && passes(s, time.Until(deadline)) {
+			return
 		}
 	}
-	return false
 }
 
 func hasTwin() bool { return os.Getenv("HOTUPGRADE_ROLE") != "" }

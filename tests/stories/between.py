@@ -90,9 +90,6 @@ class Between:
             return "load must come last, because it adds a pod"
         if Incident.HANG in incidents and Trait.LIVENESS not in traits:
             return "a hang needs liveness"
-        is_hidden = shape.scope is Scope.IMAGE and Trait.PATIENT in traits
-        if is_hidden and incidents.count(Incident.HANG) > 1:
-            return "only the first hang in ten minutes makes such a pod unready: docs/pods.md"
         if loses_route and Trait.PATIENT in traits:
             return "a patient readiness probe does not notice a lost route"
         if loses_route and self.probe is not Probe.EXEC and Trait.LIVENESS in traits:

@@ -20,12 +20,10 @@ from tests.stories.comparison import (
     View,
     differences,
     hidden_during_a_start,
-    without_agent_restarts,
 )
 from tests.stories.judge import Entry, Faults, Rule, data_faults
 from tests.stories.player import Played, timeline
 from tests.stories.side import Side
-from tests.stories.story import Scope
 
 # A state must last so long: a probe that fails wrongly has had its effect by then.
 REST_SECONDS = PERIOD_SECONDS * (FAILURES_OF_LIVENESS + 1)
@@ -48,7 +46,6 @@ class BetweenPlayer:
         self._sides = (self._tested, self._plain)
         self._version = 1
         self._restarts = story.failed_starts  # of the first plain pod
-        self._liveness_restarts = 0  # of that pod since the last release, with scope Image
         self._history: set[tuple[str, Entry]] = set()
         self._notes: list[tuple[float, str]] = []
 
@@ -85,7 +82,6 @@ class BetweenPlayer:
             case Incident.CRASH | Incident.EXIT | Incident.OUT_OF_MEMORY:
                 self._end_app(incident, REQUESTS[incident])
             case Incident.HANG:
-                self._liveness_restarts += self._story.shape.scope is Scope.IMAGE
                 self._end_app(incident, "/hang" + "?closed" * (self._story.probe is Probe.TCP))
             case Incident.LOSE_ROUTE:
                 self._lose_route()
@@ -106,7 +102,7 @@ class BetweenPlayer:
         self._until("the release ends", lambda: all(s.serves(self._version) for s in self._sides))
         time.sleep(REST_SECONDS)  # the kubelet reports the release's own restarts late
         self._each(lambda side: side.adopt_pods(keeps_restarts=False))
-        self._restarts = self._liveness_restarts = 0
+        self._restarts = 0
         if tested.enabled and tested.uids != before:
             raise Differs({Rule.SAME_PODS: "the release was not hot"})
         self._compare("the release", Expected(0))
@@ -180,8 +176,6 @@ class BetweenPlayer:
         deadline = time.monotonic() + seconds
         while True:
             view = until("the API server answers", side.view)
-            if side.enabled:
-                view = without_agent_restarts(view, self._liveness_restarts)
             self._read_history()
             if accepts(view) or time.monotonic() > deadline:
                 return view

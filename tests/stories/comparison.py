@@ -1,7 +1,7 @@
 """Pure: what Kubernetes and clients see of a workload, and how that differs from a plain one."""
 
 from collections.abc import Callable, Iterator, Sequence, Set
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from enum import StrEnum
 from typing import NamedTuple
 
@@ -104,19 +104,12 @@ def differences(enabled: View, plain: View, later: Set[Rule] = frozenset()) -> F
     return dict(reversed(found))
 
 
-def without_agent_restarts(view: View, most: int) -> View:
-    """With scope Image, a restart for the liveness probe may also restart the agent's container:
-    docs/pods.md. most: how many such restarts the first pod has had."""
-    if not (view.pods and (first := view.pods[0])):
-        return view
-    first = replace(first, other_restarts=max(first.other_restarts - most, 0))
-    return replace(view, pods=(first, *view.pods[1:]))
-
-
 def hidden_during_a_start(story: Between) -> frozenset[Rule]:
-    """With scope Image, a postStart hook keeps a restarted pod unready until its readiness probe
-    has had the time to fail. The kubelet reports no restart meanwhile: docs/pods.md."""
-    hook_waits = story.shape.scope is Scope.IMAGE and Trait.PATIENT in story.traits
+    """With scope Image and no probe that restarts the app, a postStart hook keeps a restarted pod
+    unready until its readiness probe has had the time to fail. The kubelet reports no restart
+    meanwhile: docs/pods.md."""
+    is_paced = Trait.LIVENESS in story.traits or Trait.STARTUP in story.traits
+    hook_waits = story.shape.scope is Scope.IMAGE and Trait.PATIENT in story.traits and not is_paced
     return frozenset({Rule.SAME_RESTARTS, Rule.SAME_EXIT} if hook_waits else ())
 
 

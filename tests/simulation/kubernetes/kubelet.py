@@ -200,7 +200,8 @@ class PodWorker:
         await asyncio.sleep(probe.get("initialDelaySeconds", 0) + first)
         while not is_terminating(self._pod):
             await self._kubelet.runs.wait()
-            failures = 0 if await passes(container, name, probe) else failures + 1
+            has_passed = await passes(container, name, probe, slot.is_ready)
+            failures = 0 if has_passed else failures + 1
             has_failed = failures >= probe["failureThreshold"]
             if name == "livenessProbe" and has_failed:
                 self._world.note(f"{self.sandbox.name}: the liveness probe has failed")

@@ -1,6 +1,7 @@
 """What the kubelet's probes and postStart hooks find, also through the launcher's gate."""
 
 import asyncio
+import json
 
 from hotupgrade_api import clock
 from hotupgrade_api import pod_layout as layout
@@ -9,9 +10,35 @@ from tests.simulation.pod.launcher import gap_file
 from tests.simulation.timing import Delay
 
 HOOK_POLL_SECONDS = 0.25
+PACE, APP_STARTED = "--pace=", "app-started"
 
 
-async def passes(container, name, probe):
+async def passes(container, name, probe, is_ready):
+    """is_ready: the kubelet's last result of a readiness probe."""
+    words = probe.get("exec", {}).get("command", [])
+    if pace := next((each.removeprefix(PACE) for each in words if each.startswith(PACE)), ""):
+        return await _paced(container, probe, json.loads(pace), is_ready)
+    return await _passes_once(container, name, probe)
+
+
+async def _paced(container, probe, times, is_ready):
+    """As the launcher's package `pace`, but each run waits for a whole period, or not at all."""
+    sandbox = container.sandbox
+    for _ in range(times["failureThreshold"] if is_ready else 1):
+        for _ in range(times["periodSeconds"] * is_ready):
+            if APP_STARTED in sandbox.memory:
+                return False
+            if (decided := _in_gap(sandbox, True)) is not None:
+                return decided
+            await asyncio.sleep(1)
+        if not is_ready:
+            sandbox.memory.discard(APP_STARTED)
+        if await _passes_once(container, "readinessProbe", probe):
+            return True
+    return False
+
+
+async def _passes_once(container, name, probe):
     """The ledger passes its liveness probe as soon as it listens."""
     sandbox, words = container.sandbox, probe.get("exec", {}).get("command", [])
     if probe.get("httpGet", {}).get("path") == layout.KUBELET_CALL_PATH:
@@ -21,7 +48,10 @@ async def passes(container, name, probe):
         return decided
     if is_gated and words[-1] == "readiness":  # the gate alone
         return True
-    ledger = await sandbox.connect(probe["timeoutSeconds"])
+    own = next((each for each in words if each.startswith("--timeout=")), "")
+    is_paced = any(each.startswith(PACE) for each in words)
+    seconds = int(own.partition("=")[2]) if own and is_paced else probe["timeoutSeconds"]
+    ledger = await sandbox.connect(seconds)
     if ledger and (ledger.is_ready or not of_readiness):
         return True
     return is_gated and bool(_in_gap(sandbox, of_readiness))
@@ -40,11 +70,16 @@ async def await_post_start(container):
         sandbox.memory.add(marker)
         return
     (limit,) = (int(each.partition("=")[2]) for each in words if each.startswith("--limit="))
-    deadline = clock.monotonic() + limit
+    deadline, is_noted = clock.monotonic() + limit, False
     while container.runs and clock.monotonic() < deadline and not gap_file(sandbox):
         launcher = sandbox.launchers[Role(container.env[layout.ENV_ROLE])]
         if launcher.part is not Part.ALONE or any(each.is_ready for each in sandbox.serving()):
             return
+        if not is_noted:
+            sandbox.memory.add(APP_STARTED)
+        elif APP_STARTED not in sandbox.memory:
+            return
+        is_noted = True
         await asyncio.sleep(HOOK_POLL_SECONDS)
 
 

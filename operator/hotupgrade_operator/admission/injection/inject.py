@@ -32,6 +32,7 @@ from hotupgrade_operator.admission.injection import (
 from hotupgrade_operator.admission.injection.file_containers import with_image
 from hotupgrade_operator.admission.injection.inputs import Injection
 from hotupgrade_operator.admission.injection.launcher_command import with_launcher
+from hotupgrade_operator.admission.injection.paced_readiness import with_paced_readiness
 from hotupgrade_operator.admission.injection.startup_gate import with_startup_in_gates
 from hotupgrade_operator.admission.injection.twin_container import TwinSupport
 from hotupgrade_operator.admission.injection.unused_probes import (
@@ -213,7 +214,7 @@ def _completed(
     after = containers.with_late_proxy_named(pod)
     after = twin_container.with_twin(after, support, stop_first, last) if has_twin else after
     after = probe_gate.with_gate(after) if stop_first else after
-    after = probe_gate.with_kubelet_calls(with_startup_in_gates(after))
+    after = probe_gate.with_kubelet_calls(with_paced_readiness(with_startup_in_gates(after)))
     return with_unused_probes(service_mesh.with_moved_probes_known(after), pod)
 
 

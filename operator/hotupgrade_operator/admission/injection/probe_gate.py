@@ -11,6 +11,7 @@ only those calls, so they fail the readiness probe, and restart no app.
 
 import copy
 from collections.abc import Iterable, Mapping
+from itertools import takewhile
 
 import msgspec
 
@@ -46,6 +47,8 @@ ADDED = {
 }
 UNREACHABLE = f"--unreachable={layout.SOCKET_DIR}/{layout.UNREACHABLE_FILE}"
 STARTUP_OPTION = "--startup="  # startup_gate.py
+PACE_OPTION = "--pace="  # paced_readiness.py
+PACED = {"periodSeconds": 10, "failureThreshold": 3, "successThreshold": 1}  # with their defaults
 AFTER_KIND = len(GATE) + 1  # the place of the first option in a gate's command
 # The agent's liveness probe. It never restarts the container.
 KUBELET_CALL = {
@@ -56,7 +59,7 @@ KUBELET_CALL = {
 }
 CALLS_END = {"exec": {"command": [*HOOK, f"--create={layout.SOCKET_DIR}/{layout.ENDING_FILE}"]}}
 CANNOT_GATE = (
-    "a probe cannot be sent from inside of the pod, which stopping first needs: it must have no "
+    "a probe cannot be sent from inside of the pod, which scope Image needs here: it must have no "
     "host, mode or protocol, and name a port of the container"
 )
 POD_IP: Object = {
@@ -167,7 +170,8 @@ def _is_called(container: Object) -> bool:
 
 def _is_added(name: str, words: list[str]) -> bool:
     """Returns whether the command is a gate that wraps no probe of the user."""
-    return [w for w in words if not w.startswith((STARTUP_OPTION, UNREACHABLE))] == gate_of(name)
+    options = (STARTUP_OPTION, UNREACHABLE, PACE_OPTION)
+    return [word for word in words if not word.startswith(options)] == gate_of(name)
 
 
 def gate_words(name: str, probe: Object, container: Object) -> list[str]:
@@ -199,6 +203,10 @@ def _original(probe: Object) -> Object:
     rest = {key: value for key, value in probe.items() if key != "exec"}
     try:
         rest["timeoutSeconds"] = int(words[at].removeprefix(TIMEOUT))
+        options = takewhile(END.__ne__, words)
+        if pace := next((word for word in options if word.startswith(PACE_OPTION)), ""):
+            times = decode(pace.removeprefix(PACE_OPTION), Object)
+            rest |= {key: value for key, value in times.items() if key in PACED}
         if END not in words:
             return rest | decode(words[-1].removeprefix(REQUEST), dict[str, Object])
     except (ValueError, msgspec.DecodeError):  # somebody has edited it

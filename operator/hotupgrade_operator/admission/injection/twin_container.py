@@ -72,7 +72,8 @@ def why_no_twin(
     if any(each["name"] == name for each in (*spec["containers"], *spec["initContainers"])):
         return f"the twin's name {name} is that of another container: rename one of the two"
     app = next(each for each in spec["containers"] if each["name"] == container)
-    if keeps and not probe_gate.can_gate(app):
+    paced = twin_probes.readiness_of_agent(app) if app.get(twin_probes.LIVENESS) else None
+    if not probe_gate.can_gate(app if keeps else {twin_probes.READINESS: paced}):
         return probe_gate.CANNOT_GATE
     resources = _resources(spec, app, support, keeps, last)
     if not keeps and (resources.of_pod or spec.get("resources")):

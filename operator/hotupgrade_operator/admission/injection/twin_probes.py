@@ -96,8 +96,9 @@ def restored(app: Object, probes: Object, of_agent: Object | None) -> Object:
             name: {k: v for k, v in probe.items() if k not in ACTIONS} | _action(of_agent)
             for name, probe in (moved or {READINESS: of_agent}).items()
         }
-    if not moved and (words := command_of(of_agent))[: len(REMOTE)] == REMOTE and END in words:
-        own = [*gate_of(READINESS), *words[words.index(END) :]]
+    gate = gate_of(READINESS)
+    if not moved and (words := command_of(of_agent))[: len(gate)] == gate and END in words:
+        own = [*gate, *words[words.index(END) :]]
         moved = {READINESS: {**(of_agent or {}), **_exec(own)}}
     after = {**moved, **app}  # a probe that another webhook has added stays
     if LIVENESS in probes and app.get(LIVENESS):

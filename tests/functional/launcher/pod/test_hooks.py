@@ -111,37 +111,51 @@ def test_hook_waits_after_a_crash_until_the_probe_passes(tmp_path):
     assert seen == [("/ready?a", ["shop"], "a: b")] * len(codes)
 
 
-@contextmanager
-def agent_container(folder):
-    env = {"HOTUPGRADE_SOCKET": str(folder / "l.sock"), "HOTUPGRADE_TWIN_SOCKET": "twin"}
-    words = [launcher_binary(), "supervise", "--", "sleep", FOR_EVER]
-    with subprocess.Popen(words, env=os.environ | env, stderr=subprocess.DEVNULL) as process:
-        try:
-            until("the supervisor runs", (folder / "agent.lock").exists)
-            yield process
-        finally:
-            process.terminate()
+def paced(folder, *command, period=int(FOR_EVER), failures=3, successes=1):
+    times = {"periodSeconds": period, "failureThreshold": failures, "successThreshold": successes}
+    pace = json.dumps({"socket": str(folder / "l.sock"), **times})
+    return "gate", "readiness", "--timeout=30", f"--pace={pace}", "--", *command
 
 
-def test_hook_ends_the_agents_container_if_the_kubelet_has_restarted_a_slow_app(tmp_path):
-    words = ("hook", "--ready", str(free_port()), f"--limit={FOR_EVER}")
-    with launcher(tmp_path, "alone"), agent_container(tmp_path) as agent:
-        assert run(tmp_path, *words) == (0, "")
-        (tmp_path / "stopped").touch()
-        assert run(tmp_path, *words) == (0, "")
-        assert agent.wait(DEADLINE_SECONDS) == 0
-    assert not (tmp_path / "stopped").exists()
+def test_each_restart_of_the_app_fails_the_readiness_probe_at_once(tmp_path):
+    hook = ("hook", "--ready", str(free_port()), f"--limit={FOR_EVER}")
+    with launcher(tmp_path, "alone"):
+        assert run(tmp_path, *hook) == (0, "")
+        for _ in range(3):
+            assert run(tmp_path, *paced(tmp_path, "true")) == (0, "")
+            with (
+                started(tmp_path, *paced(tmp_path, "true")) as waits,
+                started(tmp_path, *hook) as post_start,
+            ):
+                assert waits.wait(DEADLINE_SECONDS) == 1
+                assert "has restarted" in waits.stdout.read()
+                assert post_start.poll() is None, "the kubelet may not have the result yet"
+                assert run(tmp_path, *paced(tmp_path, "false"))[0] == 1
+                assert post_start.wait(DEADLINE_SECONDS) == 0
 
 
-@pytest.mark.parametrize(("part", "was_stopped"), [("alone", False), ("taking", True)])
-def test_agents_container_stays_after_a_crash_and_in_an_upgrade(tmp_path, part, was_stopped):
-    words = ("hook", "--ready", str(free_port()), "--limit=3")
-    with launcher(tmp_path, part), agent_container(tmp_path) as agent:
-        assert run(tmp_path, *words) == (0, "")
-        if was_stopped:
-            (tmp_path / "stopped").touch()
-        assert run(tmp_path, *words) == (0, "")
-        assert agent.poll() is None
+def test_restart_by_an_upgrade_leaves_the_pod_ready(tmp_path):
+    hook = ("hook", "--ready", str(free_port()), f"--limit={FOR_EVER}")
+    with launcher(tmp_path, "taking"):
+        for _ in range(2):
+            assert run(tmp_path, *hook) == (0, "")
+            assert run(tmp_path, *paced(tmp_path, "true", period=1)) == (0, "")
+
+
+def test_paced_probe_changes_its_answer_only_at_a_threshold(tmp_path):
+    tries = tmp_path / "tries"
+
+    def answer(*codes):
+        tries.write_text("")
+        script = f"set -- {' '.join(map(str, codes))}; shift $(wc -l <{tries}); echo >>{tries}"
+        words = paced(tmp_path, "sh", "-c", f"{script}; exit $1", period=0, successes=2)
+        code = run(tmp_path, *words)[0]
+        assert len(tries.read_text()) == len(codes)
+        return code
+
+    with launcher(tmp_path, "alone"):
+        runs = [(1,), (0, 1), (0, 0), (0,), (1, 1, 0), (1, 1, 1), (1,)]
+        assert [answer(*each) for each in runs] == [1, 1, 0, 0, 0, 1, 1]
 
 
 def test_hook_succeeds_at_its_limit(tmp_path):

@@ -1,11 +1,9 @@
 // Package supervise implements the command `supervise`, which restarts a command whenever it exits.
 //
-// It is process 1 of the agent's container. If that container exited, its pod would not be ready. So it does that only
-// where the pod must be unready: see the package agentrestart.
+// It is process 1 of the agent's container. If that container exited, its pod would not be ready.
 package supervise
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -16,7 +14,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"hotupgrade.io/launcher/internal/control/agentrestart"
 	"hotupgrade.io/launcher/internal/control/cli"
 	"hotupgrade.io/launcher/internal/kernel/environ"
 	"hotupgrade.io/launcher/internal/kernel/footprint"
@@ -32,16 +29,12 @@ const (
 	resetDelayAfter = time.Minute // of running without an exit
 	memoryInterval  = 500 * time.Millisecond
 	reservedThreads = 4
-
-	twinSocketVariable = "HOTUPGRADE_TWIN_SOCKET"        // the agent has it only in a pod with a twin
-	podSocket          = "/hotupgrade/run/launcher.sock" // api/hotupgrade_api/pod_layout.py defines both
 )
 
 type supervisor struct {
 	argv        []string
 	memoryLimit int64 // resident bytes; 0: none
 	trimmer     *footprint.Trimmer
-	offer       *agentrestart.Offer // nil in a pod without a twin
 
 	pid       int // 0 while the command waits for its restart
 	startedAt time.Time
@@ -65,15 +58,12 @@ func Main(args []string) int {
 	if err := reaper.AdoptOrphans(); err != nil {
 		return cli.Fail(err)
 	}
-	if os.Getenv(twinSocketVariable) != "" {
-		s.offer = agentrestart.NewOffer(cmp.Or(os.Getenv(cli.SocketVariable), podSocket), time.Now())
-	}
 	go s.trimmer.Run()
 	defer logging.Flush()
 	return s.run()
 }
 
-// run returns after a stop signal, with the command's last exit code, or at the hook's request.
+// run returns after a stop signal, with the command's last exit code.
 func (s *supervisor) run() int {
 	footprint.OpenPoller()
 	signals, children := sigsource.NotifyAll()
@@ -86,11 +76,6 @@ func (s *supervisor) run() int {
 		case <-s.restart.C:
 			s.start()
 		case <-tick.C:
-			if s.offer.IsRequested(time.Now()) {
-				logging.Event("exiting", "why", "the kubelet restarted the app; restarting this container resets the readiness probe")
-				s.kill()
-				return 0
-			}
 			s.checkMemory()
 		case <-children:
 			if status, exited := s.reap(); exited {
@@ -160,12 +145,6 @@ func (s *supervisor) checkMemory() {
 	}
 	if used := procfs.AnonymousBytes(procfs.Family(procfs.Processes(), s.pid)); used > s.memoryLimit {
 		logging.Event("supervised command killed", "why", fmt.Sprintf("it used %d of %d bytes", used, s.memoryLimit))
-		s.kill()
-	}
-}
-
-func (s *supervisor) kill() {
-	if s.pid > 0 {
 		_ = unix.Kill(-s.pid, unix.SIGKILL)
 	}
 }

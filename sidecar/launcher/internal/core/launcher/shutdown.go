@@ -8,7 +8,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"hotupgrade.io/launcher/internal/app/intercept"
-	"hotupgrade.io/launcher/internal/control/agentrestart"
 	"hotupgrade.io/launcher/internal/control/config"
 	"hotupgrade.io/launcher/internal/core/listeners"
 	"hotupgrade.io/launcher/internal/core/processone"
@@ -69,9 +68,6 @@ func (l *Launcher) isStopSignalLocked(s unix.Signal) bool {
 func (l *Launcher) stopLocked(s unix.Signal) {
 	repeated := l.signalled
 	l.signalled = true
-	if l.config.Role == protocol.RoleApp && l.config.Socket != "" && !l.pair.IsIdleLocked() {
-		agentrestart.NoteStop(l.config.Socket)
-	}
 	l.beginShutdownLocked()
 	for _, g := range l.generations.All {
 		if repeated {

@@ -59,14 +59,17 @@ def test_startup_probe_alone_does_not_hide_a_restart_for_its_whole_time(injectio
     app, agent = parts(inject(probed(startupProbe=COMMAND | AN_HOUR), injection))
     probe = agent["readinessProbe"]
     assert "--limit=3600" in startup_in(probe)
-    seconds = probe["periodSeconds"] * probe["failureThreshold"]
+    (pace,) = (each for each in probe["exec"]["command"] if each.startswith("--pace="))
+    times = json.loads(pace.removeprefix("--pace="))
+    seconds = times["periodSeconds"] * times["failureThreshold"]
     assert f"--limit={seconds + 5}" in app["lifecycle"]["postStart"]["exec"]["command"]
     assert seconds <= 20
 
 
 def test_liveness_waits_for_the_whole_startup_time_if_the_gate_cannot_send_a_probe():
     other_host = {"httpGet": {"port": 80, "host": "other"}}
-    app, _ = parts(inject(probed(startupProbe=other_host | AN_HOUR, livenessProbe=REQUEST), WHOLE))
+    probes = {"readinessProbe": REQUEST, "livenessProbe": REQUEST}
+    app, _ = parts(inject(probed(startupProbe=other_host | AN_HOUR, **probes), WHOLE))
     assert app["livenessProbe"] == REQUEST | {"initialDelaySeconds": 3600}
 
 

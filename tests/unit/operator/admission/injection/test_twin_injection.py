@@ -98,7 +98,7 @@ def test_probes_move_and_the_dark_probe_keeps_them():
     app, twin, agent = parts(inject(full(), WHOLE))
     plain = by_name(inject(full(), what())["spec"]["initContainers"], layout.AGENT_CONTAINER)
     assert not app.keys() & {"readinessProbe", "startupProbe"}
-    assert agent["readinessProbe"]["periodSeconds"] == READY["periodSeconds"]
+    assert '"periodSeconds":2,' in " ".join(agent["readinessProbe"]["exec"]["command"])
     dark = layout.ENV_DEFAULT_HEALTH
     assert variables(agent)[dark] == variables(plain)[dark]
     sleep = {"preStop": {"exec": {"command": [*HOOK, "--sleep", "5"]}}}
