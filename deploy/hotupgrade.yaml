@@ -3377,6 +3377,35 @@ webhooks:
   matchPolicy: Equivalent
   sideEffects: None
   timeoutSeconds: 3
+# The same for resources with which the pods of a named version would mislead an existing autoscaler.
+- name: resources.hotupgrade.io
+  admissionReviewVersions: [v1]
+  clientConfig:
+    service:
+      name: hotupgrade-operator
+      namespace: "hotupgrade-system"
+      path: /autoscaler
+      port: 443
+  rules:
+  - apiGroups: [apps]
+    apiVersions: [v1]
+    operations: [UPDATE]
+    resources: [deployments, statefulsets]
+    scope: Namespaced
+  matchConditions:  # other workloads are never sent to the webhook
+  - name: keeps-a-named-version
+    expression: >-
+      'hotupgrade.io/name' in object.spec.?template.?metadata.?labels.orValue({}) &&
+      'hotupgrade.io/data-version' in object.metadata.?annotations.orValue({})
+  - name: changes-the-resources
+    expression: >-
+      object.spec.template.spec.?resources != oldObject.spec.template.spec.?resources ||
+      object.spec.template.spec.?containers.orValue([]).map(each, each.?resources.orValue({})) !=
+      oldObject.spec.template.spec.containers.map(each, each.?resources.orValue({}))
+  failurePolicy: Ignore
+  matchPolicy: Equivalent
+  sideEffects: None
+  timeoutSeconds: 3
 # A restore creates a ReplicaSet before its Deployment. The operator labels it for admission-version.yaml,
 # which refuses its pods without their named version. It also scales it down to the pods that are restored
 # already, so that it creates none before that policy knows it.

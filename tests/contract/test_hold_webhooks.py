@@ -81,6 +81,29 @@ def test_only_new_metrics_of_cpu_or_memory_are_sent_and_none_needs_the_operator(
         assert not calls(Request("alice", "default", kind({"type": "External"})))
 
 
+def test_only_new_resources_of_a_named_version_are_checked_against_autoscalers():
+    hooks = one("MutatingWebhookConfiguration", objects())["webhooks"]
+    (hook,) = (each for each in hooks if each["name"] == "resources.hotupgrade.io")
+    path = hook["clientConfig"]["service"]["path"]
+    assert (path, hook["failurePolicy"]) == (AUTOSCALER_PATH, "Ignore")
+    spec = hook | {"validations": [{"expression": "false", "message": "called"}]}
+    calls = Policy({"spec": spec | {"matchConstraints": {"resourceRules": hook["rules"]}}}).refusals
+
+    def workload(annotation=data_version.ANNOTATION, of_pod=None, **app):
+        pod = {"containers": [{"name": "web", **app}], **(of_pod or {})}
+        template = {"metadata": {"labels": {"hotupgrade.io/name": "web"}}, "spec": pod}
+        return {"metadata": {"annotations": {annotation: "{}"}}, "spec": {"template": template}}
+
+    def is_called(**edit):
+        return bool(calls(Request("alice", "default", workload(**edit), workload())))
+
+    small = {"resources": {"limits": {"cpu": "100m"}}}
+    assert is_called(**small)
+    assert is_called(of_pod=small)
+    assert not is_called(image="web:2")
+    assert not is_called(annotation="other", **small)
+
+
 def test_only_a_restored_replica_set_with_a_named_version_needs_the_operator():
     *others, hook, _ = one("MutatingWebhookConfiguration", objects())["webhooks"]
     assert {each["failurePolicy"] for each in others} == {"Ignore"}

@@ -1,9 +1,11 @@
 """Refuses an autoscaler that would misread the injected pods of its workload.
 
 A pod with a named version cannot do without its agent, so nothing else could keep such an
-autoscaler from scaling wrongly. Any client in the cluster can call this webhook, so it only reads.
+autoscaler from scaling wrongly. For the same reason, this refuses resources for those pods that
+would mislead an existing autoscaler. Any client in the cluster can call it, so it only reads.
 """
 
+import asyncio
 from dataclasses import replace
 
 import msgspec
@@ -24,51 +26,140 @@ from hotupgrade_operator.admission.completed_spec import without_workload
 from hotupgrade_operator.admission.injection.eligibility import NotInjected
 from hotupgrade_operator.admission.injection.inject import inject, is_injected, without_injection
 from hotupgrade_operator.admission.injection_reader import InjectionReader
+from hotupgrade_operator.clients.api.list_watch import list_all
+from hotupgrade_operator.clients.api.object_client import ObjectClient, ObjectList
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.features.autoscalers.misreadings import PodSize, misreadings, pod_size
 from hotupgrade_operator.features.autoscalers.resource_autoscaler import KINDS, ResourceAutoscaler
+from hotupgrade_operator.objects.kube.dry_run import plain_pod
 from hotupgrade_operator.objects.kube.limit_range import with_defaults as with_default_limits
 from hotupgrade_operator.objects.kube.resource import Object, ObjectKey
-from hotupgrade_operator.objects.kube.workload_kind import kind_named
+from hotupgrade_operator.objects.kube.workload_kind import ROLLING_KINDS, kind_named
 from hotupgrade_operator.objects.records.injection_record import record_of
+
+CONTAINERS = ("containers", "initContainers")
 
 
 class _Applied(msgspec.Struct):
     kind: Name
 
 
+class _Container(msgspec.Struct):
+    name: str
+    resources: Object = {}
+
+
+class _Sizes(msgspec.Struct, rename="camel"):
+    containers: tuple[_Container, ...] = ()
+    init_containers: tuple[_Container, ...] = ()
+    resources: Object = {}
+
+
+class _Template(msgspec.Struct):
+    spec: _Sizes
+
+
+class _Spec(msgspec.Struct):
+    template: _Template
+
+
+class _Metadata(msgspec.Struct):
+    name: Name
+    uid: str
+
+
+class _Workload(msgspec.Struct):
+    metadata: _Metadata
+    spec: _Spec
+
+
 class AutoscalerWebhook:
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: Cluster, reader: InjectionReader) -> None:
         self._cluster = cluster
+        self._reader = reader
 
     async def review(self, incoming: web.Request) -> web.Response:
         request, why = await read_request(incoming, _Applied), ""
         async with optional_check("an autoscaler", request):
-            why = await self._refusal(request)
+            if request.object["kind"] in ROLLING_KINDS:
+                why = await self._of_resources(request)
+            else:
+                why = await self._of_autoscaler(request)
         return denied(request, why) if why else allowed(request, [])
 
-    async def _refusal(self, request: Request) -> str:
+    async def _of_autoscaler(self, request: Request) -> str:
         namespace, autoscaler = request.namespace, _read(request.object)
         if autoscaler is None or autoscaler == _read(request.old_object or {}):
             return ""
-        kind, name = kind_named(autoscaler.target.kind), autoscaler.target.name
-        ref = WorkloadRef(api_version=kind.api_version, kind=kind.name, name=name)
-        if not (ref.name and kind.rolls_out and autoscaler.target.is_workload(ref)):
+        ref = _ref(autoscaler.target.kind, autoscaler.target.name)
+        if not (ref.name and kind_named(ref.kind).rolls_out and autoscaler.target.is_workload(ref)):
             return ""
         workload = await self._cluster.workloads.read_uncached(namespace, ref)
         key = namespace, workload.spec.template.metadata.labels.get(LABEL_NAME, "")
-        # The same apply may have changed the pods' resources. The reconcile judges the new pods.
-        if not key[1] or workload.rolling:
+        if not (key[1] and (resource := await self._cluster.hot_upgrades.read(key))):
             return ""
-        resource, pod = (
-            await self._cluster.hot_upgrades.read(key),
-            await self._cluster.read_any_pod(key),
-        )
-        if not (resource and pod and is_injected(pod)):
-            return ""
+        pod, size = await self._cluster.read_any_pod(key), None
+        # The same apply may have changed the pods' resources. Without a named version, the
+        # reconcile judges the new pods.
+        if pod and is_injected(pod) and not workload.rolling:
+            size = _of_injected(pod)
+        elif workload.data_version and (stored := await self._stored(namespace, ref)):
+            size = await self._size(key, stored, pod, stored)
+        if workload.data_version:  # an adjusted target may be for resources that wait for it
+            metrics = tuple(each for each in autoscaler.metrics if each.plain_target is None)
+            autoscaler = replace(autoscaler, metrics=metrics)
         spec = without_workload(resource.read_spec())
-        found = misreadings([autoscaler], spec, _of_injected(pod))
+        found = misreadings([autoscaler], spec, size) if size else ()
         return ". ".join(each.refusal for each in found)
+
+    async def _of_resources(self, request: Request) -> str:
+        """Only the API server knows the UID. An autoscaler that is misled already has its alert,
+        and must not keep anybody from raising a limit."""
+        namespace, edited = request.namespace, msgspec.convert(request.object, _Workload).metadata
+        stored = await self._stored(namespace, _ref(request.object["kind"], edited.name))
+        if not stored or stored["metadata"]["uid"] != edited.uid:
+            return ""
+        key = namespace, stored["spec"]["template"]["metadata"]["labels"].get(LABEL_NAME, "")
+        autoscalers = await self._autoscalers(namespace)
+        if not (autoscalers and key[1] and (found := await self._cluster.hot_upgrades.read(key))):
+            return ""
+        spec, pod = without_workload(found.read_spec()), await self._cluster.read_any_pod(key)
+        before, after = await asyncio.gather(
+            *(self._size(key, stored, pod, each) for each in (stored, request.object))
+        )
+        if not (before and after):
+            return ""
+        right = [each for each in autoscalers if not misreadings([each], spec, before)]
+        why = ". ".join(each.refusal for each in misreadings(right, spec, after))
+        return why and f"change the autoscaler before these resources: {why}"
+
+    async def _stored(self, namespace: str, ref: WorkloadRef) -> Object | None:
+        return await self._cluster.dry_runs.workload(namespace, ref)
+
+    async def _autoscalers(self, namespace: str) -> list[ResourceAutoscaler]:
+        found: list[ResourceAutoscaler] = []
+        for kind in KINDS:
+            objects = ObjectClient(self._cluster.api, kind.resource)
+            listed = await list_all(ObjectList(objects, namespace=namespace, whole=True), kind)
+            found += filter(None, (each.read() for each in listed))
+        return found
+
+    async def _size(
+        self, key: ObjectKey, stored: Object, pod: Object | None, edited: Object
+    ) -> PodSize | None:
+        """Predicts a pod with the resources of `edited`. Only `pod` shows injected sidecars."""
+        pod = without_injection(pod) if pod else plain_pod(stored, stored["spec"]["template"], None)
+        sizes = msgspec.convert(edited, _Workload).spec.template.spec
+        own = {c.name: {"resources": c.resources} for c in sizes.containers + sizes.init_containers}
+        spec = pod["spec"] | {"resources": sizes.resources}
+        for part in CONTAINERS:
+            spec[part] = [each | own.get(each["name"], {}) for each in spec.get(part) or []]
+        return await size_of(self._reader, key, {**pod, "spec": spec})
+
+
+def _ref(kind: str, name: str) -> WorkloadRef:
+    known = kind_named(kind)
+    return WorkloadRef(api_version=known.api_version, kind=known.name, name=name)
 
 
 async def size_of(reader: InjectionReader, hot_upgrade: ObjectKey, pod: Object) -> PodSize | None:
