@@ -193,7 +193,7 @@ class Reconciler:
         if asked := wanted.images.open:  # another HotUpgrade may have asked the same
             seen = self._observer.observe_images(wanted.seen, asked)
             wanted = find_wanted(seen, now) if seen.shared_images else wanted
-        if pods := [pod for pod, _ in replaceable(wanted, now)]:
+        if pods := [pod for pod, _ in replaceable(wanted)]:
             seen = await self._observer.observe_budgets(wanted.seen, pods)
             wanted = find_wanted(seen, now) if seen.budgets else wanted
         return wanted

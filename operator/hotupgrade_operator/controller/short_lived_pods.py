@@ -32,7 +32,7 @@ from hotupgrade_operator.objects.kube.dry_run import OVER_QUOTA
 from hotupgrade_operator.objects.kube.quota import have_room
 from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.records.inspection import with_keys
-from hotupgrade_operator.release.delivery.hot.keeper import pods_of_check
+from hotupgrade_operator.release.delivery.hot.image_check import pods_of_check
 from hotupgrade_operator.release.model.actions import (
     DeleteShortLivedPod,
     InspectImage,

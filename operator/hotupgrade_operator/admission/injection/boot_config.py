@@ -13,7 +13,7 @@ from hotupgrade_api.spec import HotUpgradeSpec, NewPodsRevision, OnFetchFailure
 from hotupgrade_api.stop_first import TouchedData
 from hotupgrade_operator.objects.kube.resource import Object, annotations_of
 from hotupgrade_operator.objects.records.hold import UNTOUCHED
-from hotupgrade_operator.release.delivery.data.bases import may_apply
+from hotupgrade_operator.release.delivery.data.named_version import may_apply
 from hotupgrade_operator.release.delivery.replace.rolling import token_of_fallback
 from hotupgrade_operator.release.model.image_source import (
     follows_workload,

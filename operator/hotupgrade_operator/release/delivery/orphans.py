@@ -20,9 +20,12 @@ from hotupgrade_operator.objects.records.injection_record import read_record
 from hotupgrade_operator.objects.twin_pod import ImageChange, read_twin_pod
 from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.release.delivery.data.failed_start import may_be_down
-from hotupgrade_operator.release.delivery.hot.keeper import way_back
 from hotupgrade_operator.release.delivery.hot.stop_first import BEFORE_START
-from hotupgrade_operator.release.delivery.hot.twin import cpu_to_give_back, return_change
+from hotupgrade_operator.release.delivery.hot.whole_image import (
+    cpu_to_give_back,
+    return_change,
+    way_back,
+)
 from hotupgrade_operator.release.model.memory_headroom import live_processes
 from hotupgrade_operator.release.model.observation import PodObservation
 from hotupgrade_operator.release.model.wanted import AssessedPod

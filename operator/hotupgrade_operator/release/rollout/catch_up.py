@@ -23,11 +23,11 @@ def caught_up(wanted: Wanted) -> Wanted:
         return wanted
     if _rejection_has_ended(wanted):
         wanted = wanted.remembering(history.without_rejection(wanted.memory))
-    wanted = wanted.remembering(resumed(wanted, wanted.now))
+    wanted = wanted.remembering(resumed(wanted))
     wanted = wanted.remembering(_complete_previous_upgrade(wanted))
     if wanted.seen.generation != wanted.memory.accepted_generation:
         wanted = _retry_after_edit(wanted)
-    return wanted.remembering(with_failed_revision(wanted, wanted.now))
+    return wanted.remembering(with_failed_revision(wanted))
 
 
 def _complete_previous_upgrade(wanted: Wanted) -> Memory:

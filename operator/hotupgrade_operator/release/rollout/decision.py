@@ -118,7 +118,7 @@ def _advance(
 
 def _fallback(wanted: Wanted, goal: Goal, target: Target, standings: Standings) -> Fallback | None:
     if needs_new_pods(wanted, goal):
-        return find_replacement(wanted, wanted.now)
+        return find_replacement(wanted)
     rollback = goal is Goal.ROLL_BACK
     is_release = rollback or wanted.target.revision != wanted.memory.stable_revision
     # One pod that cannot get the stable revision may be a reason to replace all. A held rollout
@@ -126,8 +126,8 @@ def _fallback(wanted: Wanted, goal: Goal, target: Target, standings: Standings) 
     hold_waits = goal is Goal.UPGRADE and wanted.release.holds_rollout
     lacks_image = any(rolling.lacks_former_image(wanted, pod) for pod in wanted.pods)
     if is_release or hold_waits or lacks_image or rolling.is_unfinished(wanted):
-        return rolling.find_fallback(wanted, target, standings, rollback, wanted.now)
-    return find_replacement(wanted, wanted.now) if goal is Goal.UPGRADE else None
+        return rolling.find_fallback(wanted, target, standings, rollback)
+    return find_replacement(wanted) if goal is Goal.UPGRADE else None
 
 
 def _waits_for_rollout(wanted: Wanted, target: Target) -> bool:

@@ -7,8 +7,8 @@ a plan makes the rest of it again.
 from dataclasses import dataclass, field
 from functools import cached_property
 
-from hotupgrade_operator.release.delivery.data.bases import with_proven_base
 from hotupgrade_operator.release.delivery.data.data_versions import DataVersions
+from hotupgrade_operator.release.delivery.data.named_version import with_proven_base
 from hotupgrade_operator.release.delivery.plan_so_far import PlanSoFar
 from hotupgrade_operator.release.model import features
 from hotupgrade_operator.release.model.actions import Action

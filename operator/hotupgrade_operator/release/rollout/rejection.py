@@ -8,7 +8,7 @@ from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.analysis_status import MetricPhase
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.release.delivery.data import failed_start
-from hotupgrade_operator.release.delivery.hot.scopes import HOT_WAYS
+from hotupgrade_operator.release.delivery.hot import side_by_side, whole_image
 from hotupgrade_operator.release.delivery.replace.rolling import token_of
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.history import Rejection
@@ -57,13 +57,13 @@ def find_rejection(wanted: Wanted, standings: Standings) -> Rejection | None:
 
 def _failure_in_pod(wanted: Wanted, pod: AssessedPod, standing: Standing) -> tuple[str, str] | None:
     """Returns a reason and a message if the version is to blame, and not the pod."""
-    if wanted.memory.touched.revision and (
-        why := failed_start.lasting_problem(wanted, pod, wanted.now)
-    ):
+    if wanted.memory.touched.revision and (why := failed_start.lasting_problem(wanted, pod)):
         return FailureReason.PROCESS_EXITED.value, why
     if standing is Standing.RUNNING:
-        failures = filter(None, (way.failure(wanted, pod, wanted.now) for way in HOT_WAYS.values()))
-        return next(((reason.value, message) for reason, message in failures), None)
+        if why := side_by_side.copy_problem(wanted, pod):
+            return FailureReason.FETCH_FAILED.value, why
+        why = whole_image.start_problem(wanted, pod)
+        return (FailureReason.START_FAILED.value, why) if why else None
     last = pod.progress
     if standing is not Standing.FAILED or last is None:
         return None

@@ -3,8 +3,10 @@
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_operator.release.delivery.checks.table import pod_obstacles
 from hotupgrade_operator.release.delivery.replace import wrong_image
-from hotupgrade_operator.release.delivery.replace.missed_injection import why_wrong_image_stays
-from hotupgrade_operator.release.delivery.replace.next_replacement import UNAVAILABLE
+from hotupgrade_operator.release.delivery.replace.missed_injection import (
+    UNAVAILABLE,
+    why_wrong_image_stays,
+)
 from hotupgrade_operator.release.delivery.replace.rolling import STUCK
 from hotupgrade_operator.release.model.condition import ConditionContent, Reason, false
 from hotupgrade_operator.release.model.delivery import Cause

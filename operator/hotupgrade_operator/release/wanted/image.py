@@ -24,7 +24,7 @@ from hotupgrade_operator.release.delivery.checks.pod_checks import (
     too_many_images,
 )
 from hotupgrade_operator.release.delivery.checks.table import forecast
-from hotupgrade_operator.release.delivery.hot.scopes import HOT_WAYS
+from hotupgrade_operator.release.delivery.hot import image_check, side_by_side
 from hotupgrade_operator.release.delivery.replace import missed_injection, own_rollout, rolling
 from hotupgrade_operator.release.model.app_command import replaced_path
 from hotupgrade_operator.release.model.causes import NO_CAUSE, CauseId, Why
@@ -162,7 +162,8 @@ def _of_followed(
     is_lost = release is Release.CAME_HOT and not is_known
     if is_lost and (earlier := _of_stable_without_launcher(seen, source.ref)):
         return Resolved(earlier)
-    return HOT_WAYS[scope].resolve(seen, release, spec, source)
+    in_pods = image_check.resolve if scope is OciScope.IMAGE else side_by_side.resolve
+    return in_pods(seen, release, spec, source)
 
 
 def _of_stable_without_launcher(seen: Observation, ref: str) -> ResolvedImage | None:
@@ -232,12 +233,12 @@ def without_launcher(wanted: Wanted) -> Resolution | None:
     if any(pod.injected for pod in started):
         return None
     why = "no pod has a launcher that could check it"
-    if missed_injection.is_successor_overdue(wanted, wanted.now):
+    if missed_injection.is_successor_overdue(wanted):
         deadline = wanted.spec.progress_deadline_seconds
         why += f", and no successor has started within {deadline} s: see `kubectl describe pods`"
     elif not started:
         return None
-    elif step := missed_injection.replacement_for_check(wanted, wanted.now):
+    elif step := missed_injection.replacement_for_check(wanted):
         return PullingInNewPod(f"a new pod will check the image {check.ref}; {step.text}", check)
     else:
         why += ": replace the pods (kubectl rollout restart)"

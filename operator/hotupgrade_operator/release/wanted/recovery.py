@@ -24,8 +24,8 @@ from hotupgrade_api.stop_first import TouchedData
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.objects.records.data_version import DataVersion
 from hotupgrade_operator.objects.records.hold import HoldState
-from hotupgrade_operator.release.delivery.data.bases import may_apply
 from hotupgrade_operator.release.delivery.data.data_versions import DataVersions
+from hotupgrade_operator.release.delivery.data.named_version import may_apply
 from hotupgrade_operator.release.model import history
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.image_source import follows_workload, name_with_digest

@@ -9,7 +9,7 @@ from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.clients.kinds.ephemeral_containers import EphemeralContainers
 from hotupgrade_operator.objects.pod import Pod
 from hotupgrade_operator.objects.records.image_container import PREFIX, reader_name
-from hotupgrade_operator.release.delivery.hot.whole_image import check_name
+from hotupgrade_operator.release.delivery.hot.image_check import check_name
 from tests.functional.operator.operator_parts import embedded_api
 from tests.worlds.image_world import digest, from_image, image_world
 

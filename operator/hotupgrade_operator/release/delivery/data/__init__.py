@@ -2,6 +2,5 @@
 
 data_versions.py  which version has touched the data. Start here
 failed_start.py   a version fails after the stop: a fresh pod, the halt, and its end
-named_version.py  the named version that a new or restored pod must start
-bases.py          which images a named version is for
+named_version.py  the named version that a new or restored pod must start, and for which images
 """

@@ -4,7 +4,7 @@ The answer is one record for named and followed versions, status.started. A vers
 pod may stop for it, or may have been created with it. Only this module changes the record:
 
     data = DataVersions.of(wanted)  # the stored record, and what the pods show
-    data.touched_by(pod)
+    data.has_touched(pod)
     data.after(so_far).hold_records(so_far)  # with the pods that this plan stops
 
 The status is written before any action, and the workload's annotations repeat the record for the
@@ -14,7 +14,6 @@ which pod that is, and wanted/recovery.py reads the copies back after a restore.
 
 from collections.abc import Iterable
 from dataclasses import dataclass
-from enum import Enum, auto
 from typing import Self
 
 from msgspec.structs import replace
@@ -44,15 +43,6 @@ from hotupgrade_operator.release.pods.standing import (
 )
 
 
-class Touch(Enum):
-    """The newest version that a pod has had. Only STABLE allows the stable version to follow."""
-
-    STABLE = auto()
-    TARGET = auto()
-    OVERTAKEN = auto()  # it came after the stable one, and before the target
-    UNKNOWN = auto()  # an unproven version may have run there
-
-
 @dataclass(frozen=True)
 class DataVersions:
     """The constructor takes a Wanted whose memory `of` has brought up to date."""
@@ -64,7 +54,7 @@ class DataVersions:
         """A pod may get a version without a permit: by a restore, a rolling update or a missed
         webhook. That must count before a failure is judged, or the old version would follow."""
         data, target = cls(wanted)._with_overtaken_pods()._with_fallback(), wanted.target
-        if program_of(target.revision) == program_of(wanted.memory.stable_revision):
+        if wanted.memory.has_stable_program(target.revision):
             return data
         if not (target.image or data.touched.revision) and wanted.is_rejected:
             return data  # a user may have allowed these pods to go back
@@ -78,19 +68,26 @@ class DataVersions:
     def touched(self) -> TouchedData:
         return self.memory.touched
 
-    def touched_by(self, pod: AssessedPod) -> Touch:
-        """Only a StatefulSet's record names pods. For the others, the pod itself must tell."""
-        touched, target = self.touched, self.wanted.target
-        recorded = Touch.TARGET if touched.revision == target.revision else Touch.OVERTAKEN
-        if self._starts_by_itself(pod, target):
-            return Touch.TARGET
-        if self._has_overtaken_image(pod):
-            return Touch.OVERTAKEN
-        if pod.name in touched.pods:
-            return recorded
-        if touched.revision and not touched.pods and pod.committed_revision == touched.revision:
-            return recorded
-        return Touch.UNKNOWN if self._is_in_doubt(pod) else Touch.STABLE
+    def has_touched(self, pod: AssessedPod) -> bool:
+        """Returns whether a version after the stable one may have run in the pod. Only a
+        StatefulSet's record names pods. For the others, the pod itself must tell."""
+        touched, memory = self.touched, self.memory
+        if self._starts_by_itself(pod, self.wanted.target) or self._has_overtaken_image(pod):
+            return True
+        # A hold may begin while the last pod of a rolling update fails. New pods get its image.
+        never_stable = memory.unproven_images - {memory.last_stable_image}
+        if pod.origin == touched.replaces and pod.origin in never_stable and not pod.runs:
+            return True
+        if touched.pods or not touched.revision:
+            return pod.name in touched.pods
+        tried = (memory.unproven_images | self.wanted.overtaken_images) - {touched.replaces}
+        if pod.committed_revision == touched.revision or pod.is_down or pod.origin in tried:
+            return True
+        if pod.program_of_container not in (IMAGE_REVISION, program_of(memory.stable_revision)):
+            return True
+        # After a restore, only the pod knows the image of an earlier release that has failed.
+        has_first_image = pod.runs_own_program and not pod.running_image
+        return has_first_image and is_other_release(touched.replaces, pod.origin)
 
     def after(self, so_far: PlanSoFar) -> Self:
         """Adds the pods that stop now. From then on, a new sandbox may start the version."""
@@ -152,26 +149,23 @@ class DataVersions:
         if not {pod.name for pod in wanted.pods}.issuperset(self.touched.pods):
             return True  # its claim outlasts a scale-down
         standings = find_rollback_standings(wanted)
-        untouched = sum(standing is Standing.DONE for _, standing in standings)
         counted = wanted.seen.workload.replicas or 1
         if wanted.delivery.rules.is_ordered:
             # Just after a scale-down, a StatefulSet has more pods than replicas, each with its
             # claim. Another workload's extra pod is a surge, whose failure must not prevent a
             # rollback.
             counted = max(counted, len(standings))
-        return untouched < counted or bool(self.created_with_version)
+        return standings.number(Standing.DONE) < counted or bool(self.created_with_version)
 
     def pods_that_miss_fix(self, target: Target) -> set[str]:
         """Names a StatefulSet's pods that crash with an unproven named version before the target.
         No command may reach their launcher, and all other pods wait for them. So their successors
         must start the target, as they would have a newer template without hotupgrade."""
-        if not _is_named(target) or self.memory.update_revision != target.revision:
-            return set()
-        if is_paused(self.wanted):
+        has_begun = target.is_named and self.memory.update_revision == target.revision
+        if not (has_begun and self.wanted.kind.is_ordered) or is_paused(self.wanted):
             return set()
         has_other = (pod for pod in self.wanted.pods if pod.committed_revision != target.revision)
-        crashing = {p.name for p in has_other if p.keeps_crashing and self.touched.includes(p.name)}
-        return crashing if self.wanted.delivery.rules.is_ordered else set()
+        return {p.name for p in has_other if p.keeps_crashing and self.touched.includes(p.name)}
 
     def _pods_that_start(self, target: Target) -> set[str]:
         return {pod.name for pod in self.wanted.pods if self._starts_by_itself(pod, target)}
@@ -182,8 +176,7 @@ class DataVersions:
         if self.wanted.is_image_of_hold(target):
             lacks_agent = not pod.injected and pod.origin == target.image
             return lacks_agent or runs_its_image(pod, target.image)
-        is_restart = program_of(target.revision) == program_of(self.memory.stable_revision)
-        if is_restart or not _is_named(target):
+        if self.memory.has_stable_program(target.revision) or not target.is_named:
             return False
         # A restored pod keeps its former label until its agent answers.
         is_silent = pod.agent is None and pod.first_revision == target.revision
@@ -194,25 +187,7 @@ class DataVersions:
         before any operator has seen that pod."""
         wanted = self.wanted
         is_held = wanted.release is Release.NEW_IMAGE and wanted.delivery.keeps_data
-        runs_own = program_of(pod.committed_revision) in ("", IMAGE_REVISION)
-        return is_held and runs_own and pod.origin in wanted.overtaken_images
-
-    def _is_in_doubt(self, pod: AssessedPod) -> bool:
-        """Returns whether an unproven version may have run in a pod that no record names."""
-        touched, memory = self.touched, self.memory
-        # A hold may begin while the last pod of a rolling update fails. New pods get its image.
-        never_stable = memory.unproven_images - {memory.last_stable_image}
-        if pod.origin == touched.replaces and pod.origin in never_stable and not pod.runs:
-            return True
-        if touched.pods or not touched.revision:
-            return False
-        tried = (memory.unproven_images | self.wanted.overtaken_images) - {touched.replaces}
-        proven = (IMAGE_REVISION, program_of(memory.stable_revision))
-        if pod.is_down or pod.origin in tried or pod.program_of_container not in proven:
-            return True
-        # After a restore, only the pod knows the image of an earlier release that has failed.
-        runs_own = program_of(pod.committed_revision) in ("", IMAGE_REVISION)
-        return runs_own and not pod.running_image and is_other_release(touched.replaces, pod.origin)
+        return is_held and pod.runs_own_program and pod.origin in wanted.overtaken_images
 
     def _with_overtaken_pods(self) -> Self:
         """Their successors would otherwise open the data with the good image, and nothing would
@@ -236,10 +211,8 @@ class DataVersions:
     def _with_fallback(self) -> Self:
         """In a fallback, every new pod starts its version, whatever the template is by then. A pod
         may come and go between two reconciles, so each one that is missing counts."""
-        revision, stable = self.memory.fallback_revision, self.memory.stable_revision
-        if program_of(revision) in ("", program_of(stable)):
-            return self
-        if not _is_named(version := from_history(self.memory, revision)):
+        version = from_history(self.memory, self.memory.fallback_revision)
+        if not version.is_named or self.memory.has_stable_program(version.revision):
             return self
         return self._with_pods(version, self._pods_that_start(version) | _missing_pods(self.wanted))
 
@@ -259,13 +232,13 @@ class DataVersions:
         """Only the pods of a StatefulSet have data of their own. A record for all of them stays so:
         it is that of a rolling update whose status was lost, and any pod may have had it."""
         is_for_all = self.touched.revision and not self.touched.pods
-        is_ordered = self.wanted.delivery.rules.is_ordered
-        return sorted(names.union(self.touched.pods)) if is_ordered and not is_for_all else []
+        has_names = self.wanted.kind.is_ordered and not is_for_all
+        return sorted(names.union(self.touched.pods)) if has_names else []
 
     def _recording(self, touched: TouchedData) -> Self:
         if touched == self.touched:
             return self
-        return type(self)(self.wanted.remembering(replace(self.memory, touched=touched)))
+        return type(self)(self.wanted.with_memory(touched=touched))
 
 
 def is_outdated(wanted: Wanted, pod: AssessedPod, target: Target) -> bool:
@@ -279,15 +252,11 @@ def is_outdated(wanted: Wanted, pod: AssessedPod, target: Target) -> bool:
 def _missing_pods(wanted: Wanted) -> set[str]:
     """Names the pods that the workload is about to create, as a StatefulSet would name them."""
     rules, ordinals = wanted.delivery.rules, wanted.seen.workload.spec.ordinals
-    first, present = ordinals.start if ordinals else 0, [p for p in wanted.pods if not p.is_ending]
+    first, present = ordinals.start if ordinals else 0, wanted.staying_pods
     if not rules.is_ordered and len(present) >= rules.replicas:
         return set()
     names = {f"{wanted.spec.workload_ref.name}-{first + n}" for n in range(rules.replicas)}
     return names - {pod.name for pod in present}
-
-
-def _is_named(target: Target) -> bool:
-    return target.artifact is not None and not target.image
 
 
 def _pods_that_stop(actions: Iterable[Action]) -> set[str]:

@@ -24,20 +24,19 @@ from msgspec.structs import replace
 from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import HistoryEntry
-from hotupgrade_api.revision import program_of
 from hotupgrade_api.stop_first import TouchedData
 from hotupgrade_operator.objects.kube.timestamps import is_before, seconds_since
 from hotupgrade_operator.objects.records.hold import HoldState
 from hotupgrade_operator.objects.records.revision_labels import REVISION_HASH
 from hotupgrade_operator.release.delivery.checks.table import is_gated
-from hotupgrade_operator.release.delivery.data.data_versions import DataVersions, Touch
+from hotupgrade_operator.release.delivery.data.data_versions import DataVersions
 from hotupgrade_operator.release.delivery.replace.wrong_image import restored_in_hold
 from hotupgrade_operator.release.model.actions import ReplacePods
 from hotupgrade_operator.release.model.condition import DECIDED
 from hotupgrade_operator.release.model.history import without_rejection
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import PodObservation
-from hotupgrade_operator.release.model.revisions import entry
+from hotupgrade_operator.release.model.revisions import last_rejected
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
 from hotupgrade_operator.release.pods.budget import safe_to_delete
 
@@ -62,13 +61,13 @@ def is_undecided(wanted: Wanted, pod: AssessedPod) -> bool:
     return is_next or not _keeps_failing(wanted, pod) or _needs_fresh_pod(wanted, pod)
 
 
-def lasting_problem(wanted: Wanted, pod: AssessedPod, now: datetime) -> str:
+def lasting_problem(wanted: Wanted, pod: AssessedPod) -> str:
     """Returns why the version does not start in a pod that stays; empty if it still may."""
-    has_version = _is_fresh(wanted, pod) or pod.committed_revision == wanted.target.revision
-    if pod.ready or pod.is_ending or not (has_version and wanted.memory.touched.includes(pod.name)):
+    has_version = _has_target(wanted, pod) and wanted.memory.touched.includes(pod.name)
+    if pod.ready or pod.is_ending or not has_version:
         return ""
     since = max(pod.created, pod.unready_since, wanted.memory.upgrade_started_at)
-    is_late = seconds_since(since, now) >= PATIENCE_SECONDS
+    is_late = seconds_since(since, wanted.now) >= PATIENCE_SECONDS
     is_lasting = is_late and pod.keeps_crashing and not _can_replace(wanted, pod)
     return pod.start_problem if is_lasting else ""
 
@@ -78,19 +77,18 @@ def replacements(wanted: Wanted, *, goes_back: bool, rolls: bool) -> list[Replac
     `rolls`, this plan ends the hold."""
     pods = {pod.name: pod for pod in _failed_pods(wanted, goes_back, rolls)}
     # These never start again, so no strategy keeps them. A rollout replaces other workloads' pods.
-    if wanted.seen.workload.hold.record and (wanted.delivery.rules.is_ordered or not rolls):
-        pods |= {pod.name: pod for pod in wanted.pods if pod.awaits_replacement and pod.is_live}
+    if wanted.seen.workload.hold.record and (wanted.kind.is_ordered or not rolls):
+        pods |= {pod.name: pod for pod in wanted.live_pods if pod.awaits_replacement}
     return [ReplacePods(tuple(pods.values()))] if pods else []
 
 
 def _failed_pods(wanted: Wanted, goes_back: bool, rolls: bool) -> list[AssessedPod]:
     hold = wanted.seen.workload.hold
     is_stale = rolls and hold.state is HoldState.STALE  # the webhook has missed the next image
-    if wanted.delivery.may_overlap or not (
-        (hold.record or is_stale) and wanted.spec.strategy.may_roll
-    ):
+    may_delete = (hold.record or is_stale) and wanted.spec.strategy.may_roll
+    if wanted.delivery.may_overlap or not may_delete:
         return []
-    pods = [pod for pod in wanted.pods if pod.is_live and not (pod.ready or pod.is_being_restored)]
+    pods = [pod for pod in wanted.live_pods if not (pod.ready or pod.is_being_restored)]
     if is_stale:  # a successor may have that image already
         pods = [pod for pod in pods if pod.stop or pod.origin != wanted.app.image]
     if rolls:  # a StatefulSet replaces no pod while one is not ready
@@ -103,11 +101,9 @@ def _failed_pods(wanted: Wanted, goes_back: bool, rolls: bool) -> list[AssessedP
             for p in pods
             if p.is_down or p.is_stopping_first or touched.includes(p.name) or p.name in restored
         )
-        pods = [p for p in stopped if wanted.delivery.rules.is_ordered and not _is_fresh(wanted, p)]
+        pods = [p for p in stopped if wanted.kind.is_ordered and not _is_fresh(wanted, p)]
         return safe_to_delete(pods, wanted.pods, wanted.delivery.rules.replicas)
-    if goes_back:
-        return [pod for pod in pods if _keeps_failing(wanted, pod) and _may_be_deleted(wanted, pod)]
-    return [pod for pod in pods if _needs_fresh_pod(wanted, pod)]
+    return [pod for pod in pods if (_has_given_up if goes_back else _needs_fresh_pod)(wanted, pod)]
 
 
 def may_be_down(pod: PodObservation, touched: TouchedData, upgraded_at: str) -> bool:
@@ -117,18 +113,16 @@ def may_be_down(pod: PodObservation, touched: TouchedData, upgraded_at: str) -> 
     return pod.is_live and pod.agent is None and touched.pods == [pod.name] and has_stayed_ready
 
 
-def resumed(wanted: Wanted, now: datetime) -> Memory:
+def resumed(wanted: Wanted) -> Memory:
     """Ends a halt whose version has become healthy, or may have got its fix. The release begins
     with its first step."""
     memory = wanted.memory
-    failed = entry(memory, memory.rejected_revision)
+    failed = last_rejected(memory)
     if not (failed and wanted.is_rejected and memory.touched.revision == failed.revision):
         return memory
-    pods = [
-        p for p in wanted.pods if _is_fresh(wanted, p) or p.committed_revision == failed.revision
-    ]
+    pods = [pod for pod in wanted.pods if _has_target(wanted, pod)]
     are_ready = all(pod.serves for pod in pods)
-    is_healthy = are_ready and any(_has_recovered(pod, failed, now) for pod in pods)
+    is_healthy = are_ready and any(_has_recovered(pod, failed, wanted.now) for pod in pods)
     may_be_fixed = _is_edited(wanted) and not _awaits_deletion(wanted, failed)
     if failed.reason in DECIDED or not (is_healthy or may_be_fixed):
         return memory
@@ -156,10 +150,10 @@ def _awaits_deletion(wanted: Wanted, failed: HistoryEntry) -> bool:
         pod.created <= failed.time
         or pod.keeps_crashing
         or pod.labels.get(REVISION_HASH, "") != edited
-        for pod in wanted.pods
-        if not pod.is_ending and (pod.is_down or not pod.ready)
+        for pod in wanted.staying_pods
+        if pod.is_down or not pod.ready
     )
-    return wanted.delivery.rules.is_ordered and is_broken
+    return wanted.kind.is_ordered and is_broken
 
 
 def _has_recovered(pod: AssessedPod, failed: HistoryEntry, now: datetime) -> bool:
@@ -168,11 +162,9 @@ def _has_recovered(pod: AssessedPod, failed: HistoryEntry, now: datetime) -> boo
         return pod.recovery.state in SERVES
     if not pod.injected:  # it has missed the webhook, so only the kubelet can tell
         return pod.ready_since > failed.time
-    is_old = pod.name == failed.pod and seconds_since(failed.time, now) >= 2 * PATIENCE_SECONDS
-    is_committed = pod.progress is not None and pod.progress.state is PodState.COMMITTED
-    return pod.responds and (
-        pod.ready_since > failed.time or is_old or (is_committed and pod.name == failed.pod)
-    )
+    is_old = seconds_since(failed.time, now) >= 2 * PATIENCE_SECONDS
+    is_over = pod.name == failed.pod and (is_old or pod.state is PodState.COMMITTED)
+    return pod.responds and (pod.ready_since > failed.time or is_over)
 
 
 def _needs_fresh_pod(wanted: Wanted, pod: AssessedPod) -> bool:
@@ -183,7 +175,7 @@ def _needs_fresh_pod(wanted: Wanted, pod: AssessedPod) -> bool:
     may_run = _app_may_run(pod) or _awaits_restart_by_image(pod)
     if pod.keeps_crashing and not (wanted.kind.starts_successor_at_once and may_run):
         return True
-    return _keeps_failing(wanted, pod) and _may_be_deleted(wanted, pod)
+    return _has_given_up(wanted, pod)
 
 
 def _app_may_run(pod: AssessedPod) -> bool:
@@ -212,8 +204,12 @@ def _can_replace(wanted: Wanted, pod: AssessedPod) -> bool:
     """Returns whether its successor would have the present template, which this pod lacks."""
     hold, is_undone = wanted.seen.workload.hold, wanted.release is Release.UNDO
     may_delete = hold.record is not None and not hold.is_edited and wanted.spec.strategy.may_roll
-    is_touched = DataVersions(wanted).touched_by(pod) is not Touch.STABLE
+    is_touched = DataVersions(wanted).has_touched(pod)
     return may_delete and (is_undone or is_touched) and not _is_fresh(wanted, pod)
+
+
+def _has_target(wanted: Wanted, pod: AssessedPod) -> bool:
+    return _is_fresh(wanted, pod) or pod.committed_revision == wanted.target.revision
 
 
 def _is_fresh(wanted: Wanted, pod: AssessedPod) -> bool:
@@ -222,8 +218,8 @@ def _is_fresh(wanted: Wanted, pod: AssessedPod) -> bool:
     if hold.is_edited or not wanted.image_of_hold or pod.origin != wanted.image_of_hold:
         return False
     has_settings = not hold.new_settings or pod.restart >= wanted.memory.restart.number
-    programs = {program_of(pod.committed_revision), pod.program_of_container}
-    return has_settings and programs <= {"", IMAGE_REVISION}
+    has_own = pod.runs_own_program and pod.program_of_container in ("", IMAGE_REVISION)
+    return has_settings and has_own
 
 
 def _keeps_failing(wanted: Wanted, pod: AssessedPod) -> bool:
@@ -235,10 +231,11 @@ def _keeps_failing(wanted: Wanted, pod: AssessedPod) -> bool:
     return again.failures >= MOST_FAILURES or (pod.is_down and is_over)
 
 
-def _may_be_deleted(wanted: Wanted, pod: AssessedPod) -> bool:
-    """A ReplicaSet starts the successor at once, so no process may have the data open."""
+def _has_given_up(wanted: Wanted, pod: AssessedPod) -> bool:
+    """Returns whether it keeps failing, and may be deleted. A ReplicaSet starts the successor at
+    once, so no process may have the data open."""
     backs_off = pod.recovery is not None and pod.recovery.state in BACKS_OFF
-    return backs_off or not wanted.kind.starts_successor_at_once
+    return _keeps_failing(wanted, pod) and (backs_off or not wanted.kind.starts_successor_at_once)
 
 
 def _clients_wait(wanted: Wanted, pod: AssessedPod) -> bool:

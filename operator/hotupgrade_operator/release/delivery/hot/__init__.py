@@ -1,10 +1,11 @@
 """Decides how a new version gets into running pods.
 
-scopes.py        the interface of a scope, and how these modules work together. Start here
-side_by_side.py  a second process in the app's container, with image_comparison.py
-twin.py          a second process in a second container
-keeper.py        the same container only keeps the sockets of an app that stops first
-whole_image.py   what these two share
-stop_first.py    no second process: the order of the pods
+The scope says how its files arrive. A pod keeps the way that it began, so the plan asks the modules
+of both scopes, and each acts only on its own pods.
+
+side_by_side.py  scope Path: a second process in the app's container
+whole_image.py   scope Image: a second container runs that process, or only keeps the sockets
+image_check.py   tries an image first
+stop_first.py    no second process, in either scope: the order of the pods
 init_runs.py     runs init containers again, before the process starts
 """

@@ -11,7 +11,6 @@ from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.init_run import InitRuns, container_name
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.revision import program_of
-from hotupgrade_operator.objects.app_init_containers import Reruns
 from hotupgrade_operator.release.delivery.plan_so_far import PlanSoFar
 from hotupgrade_operator.release.model.actions import (
     Action,
@@ -59,20 +58,14 @@ def runs(wanted: Wanted, pod: AssessedPod, target: Target) -> InitRuns | None:
 def one_pod_first(wanted: Wanted, standings: Standings, commands: list[Action]) -> list[Action]:
     """Lets no second pod start the init containers until they have passed in one: a migration may
     not expect that. Those that wait for the stop follow the order of the stops."""
-    if not wanted.delivery.reruns.containers:
+    begun = standings.at(Standing.RUNNING, Standing.PROCESS_HELD)
+    if standings.has(Standing.DONE) or any(pod.state is not PodState.FETCHING for pod in begun):
         return commands
-    early, may_overlap = list[StartUpgrade](), wanted.delivery.may_overlap
+    early, may_overlap = list[str](), wanted.delivery.may_overlap
     for each in (each for each in commands if isinstance(each, StartUpgrade)):
         if (found := runs(wanted, each.pod, each.target)) and (may_overlap or not found.in_gap):
-            early.append(each)
-    if not early:
-        return commands
-    begun = [pod for pod, where in standings if where in (Standing.RUNNING, Standing.PROCESS_HELD)]
-    is_done = any(where is Standing.DONE for _, where in standings)
-    has_passed = any(pod.progress and pod.progress.state is not PodState.FETCHING for pod in begun)
-    if is_done or has_passed:
-        return commands
-    waiting = {each.pod.name for each in (early if begun else early[1:])}
+            early.append(each.pod.name)
+    waiting = set(early if begun else early[1:])
     return [c for c in commands if not (isinstance(c, StartUpgrade) and c.pod.name in waiting)]
 
 
@@ -85,58 +78,54 @@ def with_app_image(wanted: Wanted, action: Action) -> Action:
 
 
 def actions(wanted: Wanted, so_far: PlanSoFar) -> list[Action]:
-    reruns = wanted.delivery.reruns
-    if not (reruns.containers and wanted.seen.can_change_images):
+    if not (wanted.delivery.reruns.containers and wanted.seen.can_change_images):
         return []
-    by_tag, found = wanted.seen.digests_are_of_one_platform, list[Action]()
-    for pod, standing in so_far.standings:
-        if standing is not Standing.ABSENT and pod.agent is not None:
-            found += _add_containers(wanted, reruns, so_far, pod, by_tag)
-            found += _change_images(wanted, reruns, pod, by_tag)
+    found = list[Action]()
+    for pod in (pod for pod in so_far.standings.present if pod.agent):
+        found += _add_containers(wanted, so_far.target, pod)
+        found += _change_images(wanted, pod)
     return found
 
 
-def _add_containers(
-    wanted: Wanted, reruns: Reruns, so_far: PlanSoFar, pod: AssessedPod, by_tag: bool
-) -> list[Action]:
+def _add_containers(wanted: Wanted, target: Target, pod: AssessedPod) -> list[Action]:
     recovery = pod.recovery
     progress = recovery if recovery and recovery.awaits_init else pod.progress
     if progress is None or not progress.awaits_init or pod.image_container_error:
         return []
-    target = so_far.target
     if progress.revision != target.revision:
         target = from_history(wanted.memory, progress.revision)
     serving = from_history(wanted.memory, progress.previous_revision)
     copies = [
         InitCopy(container_name(progress.id, name, back), name, image)
         for back, version in ((False, target), (True, serving))
-        if (image := _image(pod, version, by_tag))
-        for name in reruns.names
+        if (image := _image(wanted, pod, version))
+        for name in wanted.delivery.reruns.names
     ]
     asked = (each for each in copies if each.name in progress.awaits_init)
     missing = tuple(each for each in asked if pod.image_container(each.name) is None)
     return [AddInitContainers(pod, missing)] if missing else []
 
 
-def _change_images(wanted: Wanted, reruns: Reruns, pod: AssessedPod, by_tag: bool) -> list[Action]:
+def _change_images(wanted: Wanted, pod: AssessedPod) -> list[Action]:
     """Gives the init containers the image of the version that the app's container would start."""
     keeper = pod.twin if pod.record.stop_first else None
     if keeper and any(image == keeper.app.image for _, image in pod.init_images):
         return []  # see `with_app_image`
     version = from_history(wanted.memory, pod.committed_revision)
     is_own = program_of(version.revision) == IMAGE_REVISION
-    ref, image = pod.first_image if is_own else version.image, _image(pod, version, by_tag)
+    ref, image = pod.first_image if is_own else version.image, _image(wanted, pod, version)
     if not image or not (wanted.release.holds_rollout or ref == wanted.app.image):
         return []  # an earlier release changed only the app's image
     images = {
         name: image
         for name, now in pod.init_images
-        if name in reruns.names and not _is_same(now, image) and not (is_own and now == ref)
+        if name in wanted.delivery.reruns.names
+        if not _is_same(now, image) and not (is_own and now == ref)
     }
     return [ChangeInitImages(pod, images)] if images else []
 
 
-def _image(pod: AssessedPod, version: Target, by_tag: bool) -> str:
+def _image(wanted: Wanted, pod: AssessedPod, version: Target) -> str:
     """Returns an empty text if the version is not of a followed image."""
     if program_of(version.revision) == IMAGE_REVISION:
         return pod.first_image
@@ -145,6 +134,7 @@ def _image(pod: AssessedPod, version: Target, by_tag: bool) -> str:
         return app.image  # a restore has dropped the artifact with the status
     if source is None or not version.image:
         return ""
+    by_tag = wanted.seen.digests_are_of_one_platform
     digest = "" if by_tag else image_digest(name_to_pull(source.ref, version.image))
     return with_image_digest(version.image, digest) if digest else version.image
 
@@ -165,5 +155,5 @@ def _goes_back(wanted: Wanted, target: Target) -> bool:
     record = wanted.seen.workload.hold.record
     if record is None:
         return False
-    is_stable = program_of(target.revision) == program_of(wanted.memory.stable_revision)
+    is_stable = wanted.memory.has_stable_program(target.revision)
     return target.image == record.good_image or (is_stable and target.image != record.image)

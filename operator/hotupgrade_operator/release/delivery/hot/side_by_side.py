@@ -1,57 +1,97 @@
-"""Decides how a pod gets the files of a process that starts in the app's own container.
+"""Decides which files of an image a pod gets for a process in the app's own container, and how.
+
+A hot upgrade replaces one file or folder. All other files stay those of the pod's first image. So
+one pod of each first image compares that with a followed image, and reports the path that contains
+the differences. If there is none, a rolling update brings the image.
 
 The agent fetches its files. Those of a container image are copied by an ephemeral container with
 that image, and the agent waits for the copy.
 """
 
+import hashlib
 from collections.abc import Sequence
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
-from hotupgrade_api.agent_messages import FailureReason, Progress
-from hotupgrade_api.artifact import OciSource
-from hotupgrade_api.image_copy import copy_name
+import msgspec
+
+from hotupgrade_api.agent_messages import Progress
+from hotupgrade_api.artifact import IMAGE_REVISION, OciSource
+from hotupgrade_api.image_copy import AppContainer, Brought, copy_name, image_digest
+from hotupgrade_api.image_status import ResolvedImage
+from hotupgrade_api.json_input import decode_or
 from hotupgrade_api.pod_state import PodState
+from hotupgrade_api.revision import program_of, revision_of
 from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
-from hotupgrade_operator.objects.records.image_container import PREFIX, ImageContainer
-from hotupgrade_operator.release.delivery.checks.pod_checks import (
-    MAY_NOT_UPGRADE,
-    forbidden_container,
+from hotupgrade_operator.objects.records.image_container import (
+    COMPARER,
+    LISTER,
+    PREFIX,
+    ImageContainer,
 )
+from hotupgrade_operator.release.delivery.checks import pod_checks
 from hotupgrade_operator.release.delivery.checks.table import image_obstacle
-from hotupgrade_operator.release.delivery.hot.image_comparison import compare
+from hotupgrade_operator.release.delivery.checks.workload_checks import SCOPE_FIELD, SET_SCOPE
+from hotupgrade_operator.release.delivery.hot import image_check
 from hotupgrade_operator.release.delivery.plan_so_far import PlanSoFar
 from hotupgrade_operator.release.delivery.replace import rolling
-from hotupgrade_operator.release.model import resolution
 from hotupgrade_operator.release.model.actions import Action, AddImageContainer, StartUpgrade
 from hotupgrade_operator.release.model.app_command import runner
-from hotupgrade_operator.release.model.causes import CauseId, Why
-from hotupgrade_operator.release.model.image_source import copied_source, name_to_pull
-from hotupgrade_operator.release.model.observation import Observation
-from hotupgrade_operator.release.model.resolution import Invalid, Resolution, Resolved, Unresolved
-from hotupgrade_operator.release.model.revisions import Target, entry
+from hotupgrade_operator.release.model.causes import NO_CAUSE, CauseId, Why
+from hotupgrade_operator.release.model.image_source import (
+    copied_source,
+    is_resolved,
+    name_to_pull,
+    name_with_digest,
+    scope_image_command,
+    with_digest,
+)
+from hotupgrade_operator.release.model.observation import Observation, PodObservation
+from hotupgrade_operator.release.model.resolution import (
+    Comparison,
+    Invalid,
+    Pulling,
+    Resolution,
+    Resolved,
+    Unavailable,
+    pinned_spec,
+    pulling,
+    unavailable,
+)
+from hotupgrade_operator.release.model.revisions import Target, from_history
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
-from hotupgrade_operator.release.pods.standing import Standing, needs_no_copy
+from hotupgrade_operator.release.pods.standing import needs_no_copy
 
 PULL_SECONDS = 60.0  # the node tries again; artifact servers get as long
+STARTS = (PodState.STAGED, PodState.STARTING, PodState.PROBING)
+
+
+@dataclass(frozen=True)
+class _Match:
+    """The path that brings the image into the pods with this first image."""
+
+    first_image: str
+    image: str  # as the node reports it
+    brought: Brought
 
 
 def resolve(
     seen: Observation, release: Release, spec: HotUpgradeSpec, source: OciSource
 ) -> Resolution:
-    found = compare(seen, spec, source)
-    if found.comparisons and (why := forbidden_container(seen.pods)):
-        return rolling.resolve(
-            seen, spec, source, Why(CauseId.NO_COPY, f"{MAY_NOT_UPGRADE}: {why}")
-        )
+    """Finds the digest of the followed image and its path, or why running pods cannot get it."""
+    found = _compare(seen, spec, source)
+    if found.comparisons and (why := pod_checks.forbidden_container(seen.pods)):
+        obstacle = Why(CauseId.NO_COPY, f"{pod_checks.MAY_NOT_UPGRADE}: {why}")
+        return rolling.resolve(seen, spec, source, obstacle)
     may_still_roll = release.holds_rollout and spec.strategy.may_roll
     if not isinstance(found, Resolved) or found.image.refused or not may_still_roll:
         return found
-    obstacle = image_obstacle(resolution.pinned_spec(spec, found.image), seen.pods)
+    obstacle = image_obstacle(pinned_spec(spec, found.image), seen.pods)
     return rolling.resolve(seen, spec, source, obstacle) if obstacle else found
 
 
-def prepare(wanted: Wanted, target: Target, commands: list[Action]) -> list[Action]:
+def with_copiers(wanted: Wanted, target: Target, commands: list[Action]) -> list[Action]:
     """Adds the container that copies a followed image at once, because it takes a second to start.
     Leaves out the upgrade of a pod whose first image is not compared yet."""
     source = copied_source(target.artifact)
@@ -59,12 +99,8 @@ def prepare(wanted: Wanted, target: Target, commands: list[Action]) -> list[Acti
         return commands
     actions = list[Action]()
     for action in commands:
-        if (
-            isinstance(action, StartUpgrade)
-            and action.target == target
-            and not needs_no_copy(action.pod, target.revision, target.image)
-        ):
-            pod = action.pod
+        pod = action.pod if isinstance(action, StartUpgrade) and action.target == target else None
+        if pod and not needs_no_copy(pod, target.revision, target.image):
             if pod.first_image_key not in wanted.image.compared:
                 continue
             if not (pod.copiers(source) or pod.image_container_error):
@@ -73,73 +109,57 @@ def prepare(wanted: Wanted, target: Target, commands: list[Action]) -> list[Acti
     return actions
 
 
-def actions(wanted: Wanted, so_far: PlanSoFar, now: datetime) -> list[Action]:
-    return [*_check_image(wanted), *_compare_images(wanted), *_copy_images(wanted, so_far)]
-
-
-def failure(wanted: Wanted, pod: AssessedPod, now: datetime) -> tuple[FailureReason, str] | None:
-    rolls_instead = (
-        wanted.followed_image and wanted.spec.strategy.may_roll
-    )  # a new pod needs no copy
-    why = "" if rolls_instead else _copy_problem(pod, now)
-    return (FailureReason.FETCH_FAILED, why) if why else None
-
-
 def inspection_waits(wanted: Wanted, planned: Sequence[Action]) -> bool:
     """Returns whether a pod that reports only a stop signal starts after the copies and the new
     processes. It would delay them on its node, and its result is needed later."""
     if not wanted.images.open or wanted.images.awaits_command:
         return False
     starts = any(isinstance(each, StartUpgrade) for each in planned)
-    return starts or any(pod.responds and (_fetching(pod) or _starts(pod)) for pod in wanted.pods)
+    # Without a stop, the pod waits for nobody on the way to its second process.
+    busy = (
+        p for p in wanted.pods if p.state is PodState.FETCHING or (p.state in STARTS and not p.stop)
+    )
+    return starts or any(pod.responds for pod in busy)
 
 
-def _check_image(wanted: Wanted) -> list[AddImageContainer]:
-    """Adds the check to the first pod that can run it, unless one has it. That needs the launcher's
-    file, not one that responds: the image may be the fix for an app that crashes."""
-    check = wanted.resolution.check if isinstance(wanted.resolution, Unresolved) else None
-    if check is None or check.whole:
-        return []
-    pods = [pod for pod in wanted.pods if pod.injected and pod.runs and pod.is_live]
-    if any(each.name == check.container for pod in pods for each in pod.image_containers):
-        return []
-    able = [pod for pod in pods if not pod.image_container_error]
-    able.sort(key=lambda pod: not pod.responds)
-    return [AddImageContainer(pod, check.container, check.ref, check.path) for pod in able[:1]]
-
-
-def _compare_images(wanted: Wanted) -> list[AddImageContainer]:
+def actions(wanted: Wanted, so_far: PlanSoFar) -> list[AddImageContainer]:
     """Adds a comparison to one pod of each first image, unless one has it already. The best pod has
-    the listing from an earlier upgrade."""
-    actions = []
+    the listing from an earlier upgrade. Then adds the copies that agents wait for."""
+    found = []
     for each in () if isinstance(wanted.resolution, Invalid) else wanted.resolution.comparisons:
-        pods = [p for p in wanted.pods if p.first_image_key == each.first_image and p.is_live]
-        if any(pod.image_container(each.container) for pod in pods):
-            continue
-        able = [pod for pod in pods if pod.injected and pod.runs]
-        able = [pod for pod in able if not pod.image_container_error]
-        able.sort(key=lambda pod: (not pod.responds, not pod.image_container(each.lister)))
-        actions += [
-            AddImageContainer(pod, each.container, each.ref, "", comparison=each)
-            for pod in able[:1]
-        ]
-    return actions
+        pods = [p for p in wanted.live_pods if p.injected and p.first_image_key == each.first_image]
+        for pod in image_check.one_of(pods, each.container, each.lister):
+            found.append(AddImageContainer(pod, each.container, each.ref, "", comparison=each))
+    return found + _copiers(wanted, so_far)
 
 
-def _copy_images(wanted: Wanted, so_far: PlanSoFar) -> list[AddImageContainer]:
+def _copiers(wanted: Wanted, so_far: PlanSoFar) -> list[AddImageContainer]:
     """Adds a container to each pod whose agent waits for a copy that none makes yet."""
-    actions, memory, target = [], wanted.memory, so_far.target
-    for pod, standing in so_far.standings:
-        progress = _fetching(pod)
-        if progress is None or standing is Standing.ABSENT or pod.image_container_error:
+    actions, target = [], so_far.target
+    for pod in so_far.standings.present:
+        progress = pod.upgrade_in(PodState.FETCHING)
+        if progress is None or pod.image_container_error:
             continue
-        known = target if progress.revision == target.revision else entry(memory, progress.revision)
-        source = copied_source(known.artifact) if known else None
-        if known and needs_no_copy(pod, known.revision, known.image):
-            continue
-        if known and source and all(_is_older(each, progress) for each in pod.copiers(source)):
+        revision = progress.revision
+        known = target if revision == target.revision else from_history(wanted.memory, revision)
+        source = (
+            None if needs_no_copy(pod, revision, known.image) else copied_source(known.artifact)
+        )
+        if source and all(_is_older(each, progress) for each in pod.copiers(source)):
             actions.append(_copier(wanted, pod, source, known.image))
     return actions
+
+
+def copy_problem(wanted: Wanted, pod: AssessedPod) -> str:
+    """Returns why the pod does not get the copy that its agent waits for; empty if it still may. An
+    agent does not wait any longer if the container could tell it the reason."""
+    progress = pod.upgrade_in(PodState.FETCHING)
+    if progress is None or wanted.now.timestamp() - progress.started_at < PULL_SECONDS:
+        return ""
+    if wanted.followed_image and wanted.spec.strategy.may_roll:
+        return ""  # a new pod needs no copy
+    problems = (c.problem for c in pod.image_containers if c.problem and not _is_older(c, progress))
+    return next(problems, "") or pod.image_container_error
 
 
 def _copier(
@@ -156,28 +176,6 @@ def _copier(
     return AddImageContainer(pod, container, ref, source.path, name, program, compared)
 
 
-def _copy_problem(pod: AssessedPod, now: datetime) -> str:
-    """Returns why the pod does not get the copy that its agent waits for; empty if it still may. An
-    agent does not wait any longer if the container could tell it the reason."""
-    progress = _fetching(pod)
-    if progress is None or now.timestamp() - progress.started_at < PULL_SECONDS:
-        return ""
-    problems = (c.problem for c in pod.image_containers if c.problem and not _is_older(c, progress))
-    return next(problems, "") or pod.image_container_error
-
-
-def _fetching(pod: AssessedPod) -> Progress | None:
-    progress = pod.progress
-    return progress if progress and progress.state is PodState.FETCHING else None
-
-
-def _starts(pod: AssessedPod) -> bool:
-    """Returns whether a second process is on its way, for which the pod waits for nobody."""
-    progress = pod.progress
-    states = (PodState.STAGED, PodState.STARTING, PodState.PROBING)
-    return progress is not None and progress.state in states and progress.stop_first is None
-
-
 def _is_older(container: ImageContainer, progress: Progress) -> bool:
     """Returns whether it ended before this upgrade began. Its copy may have been removed since. The
     kubelet reports whole seconds."""
@@ -185,3 +183,154 @@ def _is_older(container: ImageContainer, progress: Progress) -> bool:
         return False
     began = datetime.fromtimestamp(progress.started_at, tz=UTC)
     return seconds_since(container.finished_at, began) > 1
+
+
+def _compare(
+    seen: Observation, spec: HotUpgradeSpec, source: OciSource
+) -> Resolved | Pulling | Unavailable:
+    """Resolves the followed image, which `source` names, and the path that brings it."""
+    known, replaces = seen.memory.image, spec.artifact.replaces if spec.artifact else ""
+    path = source.path or (replaces if replaces.startswith("/") else "")
+    asked = AppContainer(path=path, replaces=replaces, only_file=spec.handoff.signal is not None)
+    if not (is_resolved(source, known) and (asked.path in ("", known.path) or known.refused)):
+        free = msgspec.structs.replace(asked, prefers_file=spec.lacks_scope)
+        first = _compare_all(seen, source.ref, free)
+        if not isinstance(first, Resolved):
+            return first
+        known = first.image
+    return _compare_others(seen, spec, known, asked)
+
+
+def _compare_all(
+    seen: Observation, ref: str, asked: AppContainer
+) -> Resolved | Pulling | Unavailable:
+    """All first images are compared at once, and the widest path is brought. Pods that are not
+    ready are not waited for: their node may be gone."""
+    able = _able(seen.pods)
+    pods = [pod for pod in able if not _runs(pod, ref)] or able
+    # A tag may have moved since an earlier upgrade to it.
+    occasion = f"{seen.generation} {seen.memory.attempt}"
+    found, others, why = _results(seen, pods, ref, asked, occasion)
+    refused = ResolvedImage(ref=ref, image=ref, path=asked.path)
+    # An image that cannot be pulled would stop a rolling update, too.
+    if obstacle := next((each for each in why if each.id != CauseId.CANNOT_PULL), NO_CAUSE):
+        return Resolved(obstacle.written_to(refused))
+    needed = {pod.first_image_key for pod in [pod for pod in pods if pod.ready] or pods}
+    if not found or any(each.first_image in needed for each in others):
+        what = f"{ref} and compares it with its own"
+        waits = unavailable(ref, why[0].text) if why else pulling(seen, what)
+        return replace(waits, comparisons=tuple(others))
+    widest = min(found, key=lambda each: len(each.brought.path))
+    if not (name := name_with_digest(ref, widest.image)):
+        return Resolved(image_check.no_digest(ref).written_to(refused))
+    brought = widest.brought
+    same = [e for e in found if (e.brought.path, e.image) == (brought.path, widest.image)]
+    image = ResolvedImage(
+        ref=ref,
+        image=name,
+        path=brought.path,
+        replaces=brought.replaces,
+        differences=brought.differences,
+        compared=sorted(each.first_image for each in same),
+    )
+    return Resolved(image)
+
+
+def _compare_others(
+    seen: Observation, spec: HotUpgradeSpec, known: ResolvedImage, asked: AppContainer
+) -> Resolved:
+    """Compares pods that came after the path was chosen, or found another. They wait for that."""
+    if known.refused:
+        return Resolved(known)
+    revision = revision_of(with_digest(spec.artifact, known))
+    pods = [
+        pod
+        for pod in _able(seen.pods)
+        if not (pod.first_image_key in known.compared or program_of(pod.revision_label) == revision)
+        and not _runs(pod, known.ref)
+    ]
+    replaces = asked.replaces or known.replaces
+    fixed = msgspec.structs.replace(asked, path=known.path, replaces=replaces)
+    ref = name_to_pull(known.image, known.ref)
+    found, others, why = _results(seen, pods, ref, fixed, known.image)
+    compared = [*known.compared, *(each.first_image for each in found)]
+    image = msgspec.structs.replace(known, compared=compared)
+    return Resolved(why[0].written_to(image)) if why else Resolved(image, tuple(others))
+
+
+def _able(pods: Sequence[PodObservation]) -> list[PodObservation]:
+    """Returns the pods that can run a container, or still have the result of one."""
+    present = (pod for pod in pods if pod.injected and not (pod.terminating or pod.node_is_lost))
+    return [pod for pod in present if pod.runs or pod.image_containers]
+
+
+def _runs(pod: PodObservation, ref: str) -> bool:
+    """Returns whether the pod was created with the image, and has got no other since."""
+    return pod.first_image == ref and program_of(pod.revision_label) in ("", IMAGE_REVISION)
+
+
+def _results(
+    seen: Observation, pods: list[PodObservation], ref: str, asked: AppContainer, occasion: str
+) -> tuple[list[_Match], list[Comparison], list[Why]]:
+    """Compares each first image. Returns the matches, the comparisons without one, and why those
+    have failed that did. Another `occasion` gets new containers."""
+    matches, others, causes = list[_Match](), list[Comparison](), list[Why]()
+    able = _able(seen.pods) if pods else []
+    for first_image in sorted({pod.first_image_key for pod in pods}):
+        listing = _digest(first_image)
+        name = f"{COMPARER}{_digest(seen.uid, occasion, ref, asked, first_image)}"
+        comparison = Comparison(name, ref, first_image, f"{LISTER}{listing}", listing, asked)
+        # The container may be in a pod that does not need the result itself.
+        chosen = next((pod for pod in able if pod.image_container(name)), None)
+        result = _result(seen, comparison, chosen) if chosen else NO_CAUSE
+        if isinstance(result, _Match):
+            matches.append(result)
+        else:
+            others.append(comparison)
+            causes += [result] if result else []
+    return matches, others, causes
+
+
+def _result(seen: Observation, comparison: Comparison, pod: PodObservation) -> _Match | Why:
+    """Returns NO_CAUSE until the comparison has ended."""
+    listed = pod.image_container(comparison.lister) or ImageContainer("")
+    compared = pod.image_container(comparison.container) or ImageContainer("")
+    if compared.problem and not compared.finished_at:
+        return Why(CauseId.CANNOT_PULL, compared.problem)
+    if listed.abandoned or compared.abandoned:
+        return Why(CauseId.ABANDONED_CONTAINER, pod_checks.abandoned_container(seen.spec, pod))
+    has_moved = listed.finished_at and pod.image_digest not in ("", image_digest(listed.image))
+    if listed.problem or has_moved:
+        first = f"{pod.first_image}, the image that {pod.name} was created with"
+        why = listed.problem or "the tag names another image now"
+        return Why(CauseId.CANNOT_COMPARE, f"cannot list {first}: {why}")
+    command = scope_image_command(seen.spec.workload_ref)
+    advice = f"scope Image brings such a release hot: {command} -n {seen.namespace}"
+    if compared.problem:
+        why = f"{compared.problem} (compared with {pod.first_image})"
+        has_no_twin = comparison.wanted.only_file  # mode Signal
+        return Why(CauseId.IMAGE_DIFFERS, why if has_no_twin else f"{why}; {advice}")
+    if not (listed.finished_at and compared.finished_at):
+        return NO_CAUSE
+    if (brought := decode_or(compared.message, Brought, None)) is None:
+        # All containers of a pod share 12 KiB for their messages, and each upgrade adds some.
+        return Why(CauseId.CANNOT_COMPARE, f"{pod.name} has too many containers to report a result")
+    if comparison.wanted.prefers_file and brought.may_be_folder:
+        why = f"{SCOPE_FIELD} is not set, and a copy of {brought.path} could read the old files"
+        return Why(CauseId.SCOPE_MISSING, f"{why}; {SET_SCOPE}")
+    if brought.by_name and not all(map(_can_start_by_name, seen.pods)):
+        why = f"a script starts {brought.path}, and a pod stops first or has no listener"
+        return Why(CauseId.IMAGE_DIFFERS, f"{why}; {advice}")
+    return _Match(comparison.first_image, compared.image, brought)
+
+
+def _can_start_by_name(pod: PodObservation) -> bool:
+    """Only the running process shows whether the script has found the new file. After a stop,
+    that would be too late."""
+    launcher = pod.launcher
+    is_able = launcher is None or not launcher.no_listener
+    return is_able and not pod.record.stop_first
+
+
+def _digest(*parts: object) -> str:
+    return hashlib.sha256(msgspec.json.encode(parts)).hexdigest()[:16]

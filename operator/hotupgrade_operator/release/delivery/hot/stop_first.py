@@ -9,7 +9,7 @@ An app stops first if a check of ALONE in checks/table.py finds a reason. `permi
 through the pods: those of a StatefulSet from the highest ordinal, others by name with the unready
 ones first. A pod stops when all of this is true:
 
-    - Its agent has staged the version. With scope Image, the image has passed its check (keeper.py)
+    - Its agent has staged the version. With scope Image, the image has passed its check
     - Fewer pods are stopping than spec.strategy.maxConcurrent allows. No further one begins during
       a pause, a halt or a rolling update, or while a failed pod tries the version again
     - The other available pods satisfy the workload's maxUnavailable (pods/budget.py)
@@ -28,7 +28,7 @@ from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.stop_first import GapStatus, Permit, StopFirst
 from hotupgrade_operator.objects.kube.timestamps import is_before
 from hotupgrade_operator.release.delivery.checks.table import pod_obstacles
-from hotupgrade_operator.release.delivery.hot import keeper
+from hotupgrade_operator.release.delivery.hot import whole_image
 from hotupgrade_operator.release.delivery.plan_so_far import PlanSoFar
 from hotupgrade_operator.release.model.actions import ReportPeers, SetPermit
 from hotupgrade_operator.release.model.revisions import Target
@@ -71,12 +71,12 @@ def in_order(wanted: Wanted, standings: Standings) -> Standings:
     return Standings(sorted(standings, key=lambda each: turn(each[0].name, each[0].ready)))
 
 
-def permits(wanted: Wanted, so_far: PlanSoFar, wave: int, now: datetime) -> list[SetPermit]:
+def permits(wanted: Wanted, so_far: PlanSoFar, wave: int) -> list[SetPermit]:
     """At most `wave` pods may stop at a time. With 0, only those go on that have begun."""
     if wanted.delivery.may_overlap:
         return []
     choose = _together if stop_together(wanted) else _one_by_one
-    chosen = choose(wanted, so_far, wave, now)
+    chosen = choose(wanted, so_far, wave)
     return [
         SetPermit(pod, pod.progress.id, pod.progress.revision, chosen[pod.name])
         for pod in wanted.pods
@@ -105,7 +105,7 @@ def gap(pods: Iterable[AssessedPod]) -> GapStatus:
     return GapStatus(longest_milliseconds=longest, pod=name, waited_clients=waited)
 
 
-def _one_by_one(wanted: Wanted, so_far: PlanSoFar, wave: int, now: datetime) -> dict[str, Permit]:
+def _one_by_one(wanted: Wanted, so_far: PlanSoFar, wave: int) -> dict[str, Permit]:
     """Lets pods stop in their order while maxUnavailable and the wave have room. In a StatefulSet,
     a pod that cannot stop yet makes all later ones wait."""
     rules = wanted.delivery.rules
@@ -123,10 +123,10 @@ def _one_by_one(wanted: Wanted, so_far: PlanSoFar, wave: int, now: datetime) -> 
             chosen[pod.name] = Permit.START
             continue
         fits = not later_pods_wait and len(stopping) < wave and budget.allows(pod)
-        if fits or (wave and _may_stop_out_of_turn(wanted, pod, now)):
+        if fits or (wave and _may_stop_out_of_turn(wanted, pod)):
             budget = budget.without(pod)
             stopping.add(pod.name)
-            chosen[pod.name] = _next_permit(pod, budget.available, now)
+            chosen[pod.name] = _next_permit(pod, budget.available, wanted.now)
         else:
             chosen[pod.name] = Permit.STAGE
         if rules.is_ordered and chosen[pod.name] is not Permit.START:
@@ -134,18 +134,15 @@ def _one_by_one(wanted: Wanted, so_far: PlanSoFar, wave: int, now: datetime) -> 
     return chosen
 
 
-def _together(wanted: Wanted, so_far: PlanSoFar, wave: int, now: datetime) -> dict[str, Permit]:
+def _together(wanted: Wanted, so_far: PlanSoFar, wave: int) -> dict[str, Permit]:
     """With Recreate, no process of the version starts while one of another version runs."""
-    staged = [pod for pod, _ in so_far.standings if _is_staged(wanted, so_far, pod)]
+    staged = [pod for pod in so_far.standings.pods if _is_staged(wanted, so_far, pod)]
     has_begun = any(pod.has_permit(Permit.STOP) for pod in staged)
-    late = [
-        pod
-        for pod, standing in so_far.standings
-        if not _is_staged(wanted, so_far, pod) and _may_run_another_version(pod, standing, now)
-    ]
+    others = so_far.standings.where(lambda pod: not _is_staged(wanted, so_far, pod))
+    late = [pod for pod, standing in others if _may_run_another_version(pod, standing, wanted.now)]
     if not has_begun and (late or not wave):
         return {}
-    have_stopped = all(pod.progress and pod.progress.state is PodState.STOPPED for pod in staged)
+    have_stopped = all(pod.state is PodState.STOPPED for pod in staged)
     is_blocked = any(pod.runs for pod in late)  # one that only starts cannot end the gap
     permit = Permit.START if have_stopped and not is_blocked else Permit.STOP
     return {pod.name: permit for pod in staged if not pod.has_permit(permit)}
@@ -155,21 +152,21 @@ def _may_run_another_version(pod: AssessedPod, standing: Standing, now: datetime
     if standing is Standing.ABSENT:
         return pod.runs or starts_soon(pod, now)
     if standing is Standing.RUNNING:
-        return pod.stop is None or not pod.stop.started
+        return not pod.started_after_stop
     return standing in NOT_BEGUN or standing in (Standing.NOT_INJECTED, Standing.NOT_CAPABLE)
 
 
 def _is_staged(wanted: Wanted, so_far: PlanSoFar, pod: AssessedPod) -> bool:
     """Returns whether its agent may wait for a permit, in an upgrade that the plan does not end."""
-    progress = pod.progress
-    if progress is None or pod.stop is None or pod.is_ending or progress.state not in BEFORE_START:
+    progress = pod.upgrade_in(*BEFORE_START)
+    if progress is None or pod.stop is None or pod.is_ending:
         return False
-    if not (pod.has_permit(Permit.STOP) or keeper.is_checked(wanted, pod, so_far)):
+    if not (pod.has_permit(Permit.STOP) or whole_image.is_checked(wanted, pod, so_far.target)):
         return False
     return progress.revision in (so_far.target.revision, stable_target(wanted.memory, pod).revision)
 
 
-def _may_stop_out_of_turn(wanted: Wanted, pod: AssessedPod, now: datetime) -> bool:
+def _may_stop_out_of_turn(wanted: Wanted, pod: AssessedPod) -> bool:
     """An unready pod serves nobody, but a StatefulSet's may still vote. That one may stop only if
     it was unready before this attempt, with a version that never became stable. Another pod with
     the stable version first gets time to recover, or a brief fault could stop all pods at once."""
@@ -178,7 +175,7 @@ def _may_stop_out_of_turn(wanted: Wanted, pod: AssessedPod, now: datetime) -> bo
     is_unproven = pod.committed_revision != stable_target(wanted.memory, pod).revision
     if wanted.delivery.rules.is_ordered:
         return is_unproven and is_before(pod.unready_since, wanted.memory.upgrade_started_at)
-    is_lasting = not is_briefly_unready(pod, now)
+    is_lasting = not is_briefly_unready(pod, wanted.now)
     return is_unproven or is_lasting or pod.has_permit(Permit.WITHDRAW)
 
 

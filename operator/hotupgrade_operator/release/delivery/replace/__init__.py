@@ -5,5 +5,4 @@ rolling_in_steps.py  the same, with steps and analysis
 own_rollout.py       a workload's own rollout is held after all, for its errors
 missed_injection.py  new pods for those without a launcher
 wrong_image.py       and for those whose label hides another image, or old variables
-next_replacement.py  which of those come next, within the workload's strategy and its budgets
 """

@@ -6,7 +6,6 @@ any other that has failed its analysis. rolling_in_steps.py brings the pods back
 """
 
 import dataclasses
-from datetime import datetime
 
 from msgspec.structs import replace
 
@@ -45,13 +44,13 @@ def actions(wanted: Wanted) -> list[SettleHold]:
     return [] if workload.rolling or wanted.memory.has_open_release else [SettleHold(begins=False)]
 
 
-def with_failed_revision(wanted: Wanted, now: datetime) -> Memory:
+def with_failed_revision(wanted: Wanted) -> Memory:
     """Once the rollout is held, the failure is that of the image's revision."""
-    memory = wanted.memory
-    target = wanted.target
+    memory, target = wanted.memory, wanted.target
     is_new = has_failed(memory, target.image) and not memory.errors.revision
     if not (is_new and wanted.is_image_of_hold(target)):
         return memory
-    memory = history.tried(memory, target, format_time(now), wanted.spec.revision_history_limit)
+    limit = wanted.spec.revision_history_limit
+    memory = history.tried(memory, target, format_time(wanted.now), limit)
     errors = replace(memory.errors, revision=target.revision)
     return replace(memory, update_revision=target.revision, errors=errors)

@@ -97,26 +97,24 @@ def resolve(seen: Observation, spec: HotUpgradeSpec, source: OciSource, why: Why
 
 
 def find_fallback(
-    wanted: Wanted, target: Target, standings: Standings, rollback: bool, now: datetime
+    wanted: Wanted, target: Target, standings: Standings, rollback: bool
 ) -> Fallback | None:
     """Returns None while hot upgrades go on, and when every pod is finished."""
-    left = standings.without(*FINISHED)
+    workload, left = wanted.seen.workload, standings.without(*FINISHED)
     if not left or not wanted.spec.strategy.may_roll:
         return None
     if rollback and wanted.release.holds_rollout:
         return None  # a rolling update would bring the rejected image
     token = token_of(wanted.seen.uid, wanted.memory, target)
-    rollout = current(wanted.seen.workload, wanted.memory.rollout, token)
-    rolled = wanted.seen.workload.token == token or rollout.ended
-    only_booted = all(standing is Standing.BOOTED for _, standing in left)
-    if rolled and (wanted.seen.workload.rolling or only_booted):
-        pod = min(left, key=lambda each: each[0].ready)[0]
+    rollout = current(workload, wanted.memory.rollout, token)
+    rolled = workload.token == token or rollout.ended
+    if rolled and (workload.rolling or not left.without(Standing.BOOTED)):
+        pod = min(left.pods, key=lambda pod: pod.ready)
         message = f"{len(left)} pods are not replaced or not ready yet; one is {pod.name}"
         return Fallback(Replacement.RUNNING, Reason.ROLLOUT_UNDER_WAY, message, token)
-    obstacle = _remaining_obstacle(wanted, target, left, rollback, now)
-    if obstacle is None:
+    if (obstacle := _remaining_obstacle(wanted, target, left, rollback)) is None:
         return None
-    return _for_obstacle(obstacle, wanted, rollout, rolled, left[0][0].name, now)
+    return _for_obstacle(obstacle, wanted, rollout, rolled, left.pods[0].name)
 
 
 def token_of(uid: str, memory: Memory, target: Target) -> str:
@@ -132,21 +130,23 @@ def token_of_fallback(memory: RememberedStatus) -> str:
     return token if memory.rollout.count and revision and token.startswith(f"{revision}.") else ""
 
 
+def is_under_way(wanted: Wanted) -> bool:
+    """Returns whether the workload replaces its pods for the operator's last request."""
+    workload, last = wanted.seen.workload, wanted.memory.rollout
+    return workload.token == last.token != "" and workload.rolling and not last.ended
+
+
 def is_unfinished(wanted: Wanted) -> bool:
     """Returns whether the operator's rolling update for a named version goes on. It may wait for a
     pod whose version is no longer wanted. Only a deletion frees a StatefulSet, as with an image."""
-    workload, last = wanted.seen.workload, wanted.memory.rollout
-    revision = last.token.partition(".")[0]
-    is_of_version = revision == IMAGE_REVISION or entry(wanted.memory, revision) is not None
-    goes_on = workload.token == last.token and workload.rolling and not last.ended
-    is_left = (is_of_version and goes_on) or _has_unproven_pod(wanted)
-    return wanted.release is Release.NAMED and is_left and not wanted.delivery.rules.is_ordered
-
-
-def _has_unproven_pod(wanted: Wanted) -> bool:
-    """A workload shows no rolling update once its old pods are gone, even if none is ready."""
+    if wanted.release is not Release.NAMED or wanted.kind.is_ordered:
+        return False
+    revision = wanted.memory.rollout.token.partition(".")[0]
+    if (revision == IMAGE_REVISION or entry(wanted.memory, revision)) and is_under_way(wanted):
+        return True
+    # A workload shows no rolling update once its old pods are gone, even if none is ready.
     unproven = {e.revision for e in wanted.memory.history if e.artifact and e.result != STABLE}
-    created = (pod for pod in wanted.pods if pod.is_live and pod.boot_revision in unproven)
+    created = (pod for pod in wanted.live_pods if pod.boot_revision in unproven)
     return any(not pod.ready and pod.committed_revision == pod.boot_revision for pod in created)
 
 
@@ -186,39 +186,30 @@ def begun(workload: Workload, recorded: Rollout, token: str, now: datetime) -> R
 
 
 def _remaining_obstacle(
-    wanted: Wanted, target: Target, left: Standings, rollback: bool, now: datetime
+    wanted: Wanted, target: Target, left: Standings, rollback: bool
 ) -> Obstacle | None:
     """Says why the unfinished pods roll; None if they go hot, or new pods would not help."""
     memory = wanted.memory
     is_return = wanted.release is Release.NAMED and target.revision == memory.stable_revision
     if not (rollback or is_return) and wanted.step is not None:
         return None
-    if not rollback and any(pod.is_outgoing for pod, _ in left):
+    if not rollback and any(pod.is_outgoing for pod in left.pods):
         return WITH_EDIT
     if wanted.delivery.obstacles:
         left = Standings((p, Standing.WAITING if waits_in_vain(p, at) else at) for p, at in left)
     if _hot_upgrades_continue(wanted, left):
         return None
-    targets = {pod.name: stable_target(memory, pod) if rollback else target for pod, _ in left}
-    lacking = Standings(
-        (pod, standing)
-        for pod, standing in left
-        if lacks_former_image(wanted, pod)
-        or not _has_revision(pod, standing, targets[pod.name].revision)
-    )
-    short = {
-        pod.name: Obstacle(
-            Cause.RESOURCE_SHORTAGE,
-            Finding("", f"{pod.name}: {message}", id=CauseId.RESOURCE_SHORTAGE),
-        )
-        for pod, standing in lacking
-        if standing is Standing.WAITING
-        and (message := _lasting_shortage(wanted.seen, memory, pod, targets[pod.name]))
-    }
+    targets = {pod.name: stable_target(memory, pod) if rollback else target for pod in left.pods}
+    # These do not respond, but have the revision that a new pod would get.
+    silent = (pod for pod in left.at(Standing.UNREACHABLE) if not pod.node_is_lost)
+    have_it = {pod.name for pod in silent if pod.committed_revision == targets[pod.name].revision}
+    lacking = left.where(lambda pod: pod.name not in have_it or lacks_former_image(wanted, pod))
+    waiting = lacking.at(Standing.WAITING)
+    short = {p.name: why for p in waiting if (why := _lasting_shortage(wanted, p, targets[p.name]))}
     obstacles = {**short, **pod_obstacles(wanted, lacking)}
-    if any(standing is Standing.WAITING for pod, standing in lacking if pod.name not in obstacles):
+    if any(pod.name not in obstacles for pod in waiting):
         return None
-    reasons = [each for each in obstacles.values() if is_reason(each, memory, rollback, now)]
+    reasons = [each for each in obstacles.values() if is_reason(wanted, each, rollback)]
     return min(reasons, key=lambda obstacle: obstacle.lasting, default=None)
 
 
@@ -226,21 +217,20 @@ def _hot_upgrades_continue(wanted: Wanted, left: Standings) -> bool:
     """Finds the usual case without the obstacles of thousands of pods: an upgrade is under way, or
     no pod has failed and the first one can start."""
     if not wanted.delivery.may_overlap:  # a pod that only waits for its permit can be replaced
-        return any(where in IN_FLIGHT and not pod.awaits_permit for pod, where in left)
-    standings = [standing for _, standing in left]
-    if any(kind in standings for kind in IN_FLIGHT):
+        return any(not pod.awaits_permit for pod in left.at(*IN_FLIGHT))
+    if left.has(*IN_FLIGHT):
         return True
-    if standings[:1] != [Standing.WAITING] or Standing.FAILED in standings:
-        return False
-    return not (lacked_resources(left[0][0]) or pod_obstacles(wanted, Standings(left[:1])))
+    pod, standing = left[0]
+    may_start = standing is Standing.WAITING and not left.has(Standing.FAILED)
+    return may_start and not (lacked_resources(pod) or pod_obstacles(wanted, Standings(left[:1])))
 
 
 def _for_obstacle(
-    obstacle: Obstacle, wanted: Wanted, rollout: Rollout, rolled: bool, pod: str, now: datetime
+    obstacle: Obstacle, wanted: Wanted, rollout: Rollout, rolled: bool, pod: str
 ) -> Fallback:
     reason, message = obstacle.cause.value, obstacle.message
     workload, ref, why = wanted.seen.workload, wanted.spec.workload_ref, ""
-    state = Replacement.BACKING_OFF if pauses(workload, rollout, now) else Replacement.DUE
+    state = Replacement.BACKING_OFF if pauses(workload, rollout, wanted.now) else Replacement.DUE
     if obstacle.lasting:
         state = Replacement.FAILED if rolled else Replacement.IMPOSSIBLE
         why = f"a new pod would have the same problem: {message}"
@@ -249,35 +239,28 @@ def _for_obstacle(
     elif workload.unrollable:
         state = Replacement.NEEDS_USER
         why = f"cannot start a rolling update of {ref.kind} {ref.name}: {workload.unrollable}"
-    elif _is_undone(workload, rollout):
+    elif rollout.count and not had_no_effect(workload, rollout):  # somebody has undone it
         reason, message = Reason.ROLLOUT_UNDONE, _undone_message(wanted, rollout)
         if rollout.count > len(PAUSES_SECONDS):
             state, why = Replacement.IMPOSSIBLE, f"{message}; edit the spec to try again"
     return Fallback(state, reason, message, rollout.token, why, cause_id=obstacle.finding.id)
 
 
-def _has_revision(pod: AssessedPod, standing: Standing, revision: str) -> bool:
-    """Returns whether this unreachable pod has the revision that a new one would get."""
-    is_silent = standing is Standing.UNREACHABLE and not pod.node_is_lost
-    return is_silent and pod.committed_revision == revision
-
-
-def _lasting_shortage(seen: Observation, memory: Memory, pod: AssessedPod, target: Target) -> str:
+def _lasting_shortage(wanted: Wanted, pod: AssessedPod, target: Target) -> Obstacle | None:
     """Says what the launcher still lacks for a second process after the last try."""
     failed = lacked_resources(pod)
-    if failed and attempt(seen, memory, target).tries_of(pod) >= MOST_TRIES:
-        return failed.message
-    return ""
+    if not failed or attempt(wanted.seen, wanted.memory, target).tries_of(pod) < MOST_TRIES:
+        return None
+    finding = Finding("", f"{pod.name}: {failed.message}", id=CauseId.RESOURCE_SHORTAGE)
+    return Obstacle(Cause.RESOURCE_SHORTAGE, finding)
 
 
-def is_reason(obstacle: Obstacle, memory: Memory, rollback: bool, now: datetime) -> bool:
+def is_reason(wanted: Wanted, obstacle: Obstacle, rollback: bool = False) -> bool:
     """Returns whether the obstacle is a reason for a rolling update now."""
     if rollback and obstacle.cause is Cause.NOT_INJECTED:
         return False  # the pod never had the rejected revision
-    if obstacle.may_pass:
-        since = memory.progressed_at
-        return bool(since) and seconds_since(since, now) >= MEMORY_TIMEOUT_SECONDS
-    return True
+    has_lasted = seconds_since(wanted.memory.progressed_at, wanted.now) >= MEMORY_TIMEOUT_SECONDS
+    return has_lasted or not obstacle.may_pass
 
 
 def pauses(workload: Workload, rollout: Rollout, now: datetime) -> bool:
@@ -288,12 +271,6 @@ def pauses(workload: Workload, rollout: Rollout, now: datetime) -> bool:
     if not had_no_effect(workload, rollout):
         pause = PAUSES_SECONDS[min(rollout.count, len(PAUSES_SECONDS)) - 1]
     return seconds_since(rollout.time, now) < pause
-
-
-def _is_undone(workload: Workload, rollout: Rollout) -> bool:
-    """Returns whether the annotation was removed before every pod was replaced."""
-    has_started = rollout.count > 0 and not had_no_effect(workload, rollout)
-    return has_started and not rollout.ended and workload.token != rollout.token
 
 
 def _undone_message(wanted: Wanted, rollout: Rollout) -> str:

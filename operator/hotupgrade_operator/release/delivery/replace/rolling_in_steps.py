@@ -70,8 +70,9 @@ def strays(wanted: Wanted, target: Target) -> set[str]:
 def without_launcher(wanted: Wanted, standings: Standings) -> list[AssessedPod]:
     """Returns the new pods that have missed the webhook. Each takes a place of the step, and no
     other pod gets that. Its successor might miss the webhook again, so the operator keeps it."""
-    found = (pod for pod, standing in standings if standing is Standing.NOT_INJECTED)
-    return [pod for pod in found if pod.origin == wanted.image_of_hold]
+    return [
+        pod for pod in standings.at(Standing.NOT_INJECTED) if pod.origin == wanted.image_of_hold
+    ]
 
 
 def needs_launcher(wanted: Wanted) -> bool:
@@ -81,7 +82,7 @@ def needs_launcher(wanted: Wanted) -> bool:
 
 def find_fallback(wanted: Wanted, target: Target, standings: Standings) -> Fallback | None:
     """Returns None if no pod is replaced while the rollout is held."""
-    reason, message = str(Reason.ROLLOUT_UNDER_WAY), "step by step"
+    reason, message, cause_id = str(Reason.ROLLOUT_UNDER_WAY), "step by step", ""
     if back := strays(wanted, target):
         message = f"{len(back)} go back to the last good image"
         if not wanted.delivery.rules.unavailable and (kept := _in_good_replica_set(wanted, back)):
@@ -91,11 +92,8 @@ def find_fallback(wanted: Wanted, target: Target, standings: Standings) -> Fallb
     elif needs_launcher(wanted) and (missed := without_launcher(wanted, standings)):
         message = f"{missed[0].name} has no launcher, so the steps wait until you delete it"
     elif found := obstacles(wanted, standings):
-        first = found[0]
-        return Fallback(
-            Replacement.IN_STEPS, first.cause.value, first.message, cause_id=first.finding.id
-        )
-    return Fallback(Replacement.IN_STEPS, reason, message)
+        reason, message, cause_id = found[0].cause.value, found[0].message, found[0].finding.id
+    return Fallback(Replacement.IN_STEPS, reason, message, cause_id=cause_id)
 
 
 def actions(wanted: Wanted, target: Target) -> list[ReplacePods]:
@@ -104,7 +102,7 @@ def actions(wanted: Wanted, target: Target) -> list[ReplacePods]:
     new = _with_image(wanted, target.image) if target.image == wanted.image_of_hold else []
     needs_deletion = bool(back) and back == _in_good_replica_set(wanted, back)
     if wanted.kind.has_replica_sets and not needs_deletion:
-        present = sum(not pod.is_ending for pod in wanted.pods)
+        present = len(wanted.staying_pods)
         is_scaled = len(new) == hold.replaced and present == wanted.delivery.rules.replicas
         return [] if is_scaled and not back else [ReplacePods()]
     rules, pods = wanted.delivery.rules, _next_pods(wanted, {pod.name for pod in new}, back)
@@ -116,26 +114,20 @@ def actions(wanted: Wanted, target: Target) -> list[ReplacePods]:
 def _in_good_replica_set(wanted: Wanted, names: set[str]) -> set[str]:
     """Returns those of these pods that no scaling replaces. A restore creates a pod with the image
     that it has got hot, but leaves it in the ReplicaSet of its first image."""
-    if not (names and wanted.kind.has_replica_sets):
-        return set()
-    return names & {pod.name for pod in wanted.pods if pod.record.has_restored_image}
+    pods = wanted.pods if names and wanted.kind.has_replica_sets else ()
+    return names & {pod.name for pod in pods if pod.record.has_restored_image}
 
 
 def _with_image(wanted: Wanted, image: str) -> list[AssessedPod]:
     """Returns the pods that were created with the image, and run its own program."""
-    return [
-        pod
-        for pod in wanted.pods
-        if pod.origin == image and not pod.is_ending
-        if program_of(pod.committed_revision) == IMAGE_REVISION
-    ]
+    created = (pod for pod in wanted.staying_pods if pod.origin == image)
+    return [pod for pod in created if program_of(pod.committed_revision) == IMAGE_REVISION]
 
 
 def _next_pods(wanted: Wanted, new: set[str], back: set[str]) -> list[AssessedPod]:
     """Chooses the pods to delete, those of a StatefulSet from its highest ordinal."""
     count, rules = wanted.seen.workload.hold.replaced, wanted.delivery.rules
-    pods = [pod for pod in wanted.pods if not pod.is_ending]
-    pods.sort(key=lambda pod: rules.turn(pod.name, pod.ready))
+    pods = sorted(wanted.staying_pods, key=lambda pod: rules.turn(pod.name, pod.ready))
     missing = max(0, rules.replicas - len(pods))
     if back:
         return sorted((pod for pod in pods if pod.name in back), key=lambda pod: pod.ready)

@@ -6,8 +6,6 @@ restored without the webhook after a hot restart has old `env` values, and is tr
 way. missed_injection.py replaces these pods.
 """
 
-from datetime import datetime
-
 from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
@@ -24,15 +22,15 @@ def pods(wanted: Wanted) -> list[tuple[AssessedPod, str]]:
 def problem(wanted: Wanted, pod: AssessedPod) -> str:
     """A pod has none if a hot upgrade or the workload brings the image, or a user keeps it."""
     workload = wanted.seen.workload
-    if pod.has_old_env and pod.is_live and not (wanted.release.holds_rollout or workload.rolling):
-        return "it was restored without the webhook, and lacks the env values of a hot restart"
-    if wanted.release is not Release.LEFT_TO_WORKLOAD or not pod.is_live:
+    if workload.rolling or wanted.release.holds_rollout or not pod.is_live:
         return ""
-    if workload.rolling or workload.unrollable or not _runs_first_image(pod):
+    if pod.has_old_env:
+        return "it was restored without the webhook, and lacks the env values of a hot restart"
+    if wanted.release is not Release.LEFT_TO_WORKLOAD or workload.unrollable:
         return ""
     if pod.record.container not in ("", wanted.app.name):
         return ""  # spec.container has changed, and the first image is that of the former one
-    if pod.first_image not in wanted.other_images:
+    if pod.first_image not in wanted.other_images or not _runs_first_image(pod):
         return ""
     return f"it was created with {pod.first_image}, but the pod template has {wanted.app.image}"
 
@@ -44,7 +42,7 @@ def restored_in_hold(wanted: Wanted) -> tuple[AssessedPod, ...]:
     record = wanted.seen.workload.hold.record
     if record is None or wanted.delivery.keeps_data or not wanted.spec.strategy.may_roll:
         return ()
-    restored = (pod for pod in wanted.pods if pod.record.has_restored_image and pod.is_live)
+    restored = (pod for pod in wanted.live_pods if pod.record.has_restored_image)
     images = (wanted.overtaken_images | {record.image}) - {record.good_image}
     return tuple(pod for pod in restored if pod.origin in images and not pod.is_being_restored)
 
@@ -64,9 +62,9 @@ def why_kept(wanted: Wanted) -> str:
     return f"the workload replaces no pod: {why}" if why else ""
 
 
-def may_replace(wanted: Wanted, now: datetime) -> bool:
+def may_replace(wanted: Wanted) -> bool:
     changes = (max(pod.created, pod.ready_since) for pod in wanted.pods)
-    is_recent = any(time and seconds_since(time, now) < WATCH_SECONDS for time in changes)
+    is_recent = any(time and seconds_since(time, wanted.now) < WATCH_SECONDS for time in changes)
     return not (is_recent or why_kept(wanted))
 
 

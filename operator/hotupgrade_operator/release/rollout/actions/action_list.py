@@ -6,8 +6,13 @@ The actions on one pod run in the order of this list, and so do those on the wor
 from collections.abc import Sequence
 
 from hotupgrade_operator.release.delivery.data import failed_start
-from hotupgrade_operator.release.delivery.hot import init_runs, stop_first
-from hotupgrade_operator.release.delivery.hot.scopes import HOT_WAYS
+from hotupgrade_operator.release.delivery.hot import (
+    image_check,
+    init_runs,
+    side_by_side,
+    stop_first,
+    whole_image,
+)
 from hotupgrade_operator.release.delivery.plan_so_far import PlanSoFar
 from hotupgrade_operator.release.delivery.replace import (
     missed_injection,
@@ -48,7 +53,7 @@ def list_actions(
     actions += pod_commands.stop_other_upgrades(wanted, decision)
     # 2. The workload replaces pods.
     actions += _rolling_update(wanted, decision)
-    actions += missed_injection.attachments(wanted, wanted.now)
+    actions += missed_injection.attachments(wanted)
     # 3. Pods are upgraded hot or rolled back, as far as the route is ready for that.
     if goal is Goal.UPGRADE and not decision.in_steps:
         actions += _upgrade(wanted, target, standings)
@@ -66,9 +71,11 @@ def list_actions(
     if decision.in_steps and goal in MOVES_PODS and replaced == wanted.seen.workload.hold.replaced:
         actions += rolling_in_steps.actions(wanted, target)
     # 5. Pods get the containers, files and labels that their upgrades need.
-    for way in HOT_WAYS.values():
-        actions += way.actions(wanted, PlanSoFar(target, standings, (*actions,)), wanted.now)
-    actions += init_runs.actions(wanted, PlanSoFar(target, standings, ()))
+    so_far = PlanSoFar(target, standings, (*actions,))
+    actions += image_check.actions(wanted)
+    actions += side_by_side.actions(wanted, so_far)
+    actions += whole_image.actions(wanted, so_far)
+    actions += init_runs.actions(wanted, so_far)
     actions += give_back(actions, standings)
     actions += injection.stuck_pod_deletions(wanted)
     actions += source_actions.for_pods(wanted, goal)
@@ -96,8 +103,8 @@ def _upgrade(wanted: Wanted, target: Target, standings: Standings) -> list[Actio
     else:
         commands = pod_commands.upgrade(wanted, target, standings)
     commands = with_readers(init_runs.one_pod_first(wanted, standings, commands))
-    for way in HOT_WAYS.values():
-        commands = way.prepare(wanted, target, commands)
+    commands = side_by_side.with_copiers(wanted, target, commands)
+    commands = [action for each in commands for action in whole_image.after_check(wanted, each)]
     weight = current_share(wanted, target, standings).weight if commands else 100
     return surge.limited(wanted, standings, commands, weight)
 
@@ -115,7 +122,7 @@ def _replaced_pods(wanted: Wanted, decision: Decision, traffic: DesiredTraffic |
     if wanted.seen.workload.replicas is None and before > share.pods:
         return before  # the pods of a DaemonSet were counted, and some are being replaced
     found = rolling_in_steps.obstacles(wanted, standings)
-    is_due = any(rolling.is_reason(each, wanted.memory, False, wanted.now) for each in found)
+    is_due = any(rolling.is_reason(wanted, each) for each in found)
     return share.pods if before or is_due else 0
 
 

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, fields, replace
 from typing import Self
 
-from hotupgrade_operator.release.delivery.hot.keeper import checks_beside, unused_checks
+from hotupgrade_operator.release.delivery.hot.image_check import checks_beside, unused_checks
 from hotupgrade_operator.release.delivery.hot.side_by_side import inspection_waits
 from hotupgrade_operator.release.model.actions import (
     Action,

@@ -135,7 +135,7 @@ def permits(wanted: Wanted, decision: Decision) -> list[SetPermit]:
     wave = step_share.wave_size(wanted.spec, len(wanted.pods)) if goes_on else 0
     if goes_on and is_upgrade and _stop_in_order(wanted):
         standings = _without_displaced_pods(wanted, decision.target, standings)
-    return stop_first.permits(wanted, PlanSoFar(decision.target, standings, ()), wave, wanted.now)
+    return stop_first.permits(wanted, PlanSoFar(decision.target, standings, ()), wave)
 
 
 def _without_displaced_pods(wanted: Wanted, target: Target, standings: Standings) -> Standings:

@@ -7,8 +7,7 @@ from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.launcher_status import Base
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.sources import source_id
-from hotupgrade_operator.release.delivery.data.bases import may_apply
-from hotupgrade_operator.release.delivery.data.named_version import is_superseded
+from hotupgrade_operator.release.delivery.data.named_version import is_superseded, may_apply
 from hotupgrade_operator.release.delivery.replace import rolling
 from hotupgrade_operator.release.model.actions import (
     Action,

@@ -12,7 +12,7 @@ from hotupgrade_api.revision import program_of, restart_of
 from hotupgrade_operator.objects.records.image_container import reader_name
 from hotupgrade_operator.release.delivery.checks.image_process import awaits_stop_signal
 from hotupgrade_operator.release.delivery.data import data_versions
-from hotupgrade_operator.release.delivery.hot import keeper, stop_first
+from hotupgrade_operator.release.delivery.hot import stop_first, whole_image
 from hotupgrade_operator.release.model.actions import (
     Action,
     AddImageContainer,
@@ -111,7 +111,7 @@ def _configuration(wanted: Wanted, pod: AssessedPod, target: Target) -> Configur
         others = workload.objects_of_others(wanted.spec.container)
         # A workload of a custom kind has no template that tells.
         reads = workload.objects.get(app.name) or others or not app.name
-        reads = reads and not keeper.reads_settings_itself(wanted, pod, target)
+        reads = reads and not whole_image.reads_settings_itself(wanted, pod, target)
         # Each attempt reads the values again.
         name = hashlib.sha256(f"{wanted.seen.uid} {revision} {memory.attempt}".encode())
         return Configuration(

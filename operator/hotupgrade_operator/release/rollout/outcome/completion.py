@@ -14,7 +14,7 @@ from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.records.hold import HoldState
 from hotupgrade_operator.release.delivery.checks.image_process import moved_tag
-from hotupgrade_operator.release.delivery.replace import wrong_image
+from hotupgrade_operator.release.delivery.replace import rolling, wrong_image
 from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.pods.stability import misses_pods, starts_soon
 from hotupgrade_operator.release.pods.standing import Standing
@@ -155,10 +155,8 @@ def _old_pod_starts(wanted: Wanted, plan: Plan) -> bool:
 def _own_rollout_goes_on(wanted: Wanted, plan: Plan) -> bool:
     """The operator may have started a rolling update just before the rejection. It still replaces
     the pods, although they have the stable version."""
-    workload, last = wanted.seen.workload, wanted.memory.rollout
-    is_own = bool(last.token) and workload.token == last.token and not last.ended
-    goes_on = is_own and workload.rolling and not wanted.release.holds_rollout
-    return goes_on and plan.goal is Goal.ROLL_BACK
+    is_own = rolling.is_under_way(wanted) and not wanted.release.holds_rollout
+    return is_own and plan.goal is Goal.ROLL_BACK
 
 
 def _old_image_stays(wanted: Wanted, plan: Plan) -> bool:

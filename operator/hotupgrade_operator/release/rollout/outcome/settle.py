@@ -11,9 +11,9 @@ from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import Rollout, Weights
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.release.delivery.checks.table import is_gated
-from hotupgrade_operator.release.delivery.data import bases, named_version
+from hotupgrade_operator.release.delivery.data import named_version
 from hotupgrade_operator.release.delivery.data.failed_start import halted_template
-from hotupgrade_operator.release.delivery.hot.keeper import has_check_pods
+from hotupgrade_operator.release.delivery.hot.image_check import has_check_pods
 from hotupgrade_operator.release.delivery.replace import missed_injection, rolling
 from hotupgrade_operator.release.delivery.replace.rolling import BEGUN, Replacement
 from hotupgrade_operator.release.model import history
@@ -106,7 +106,7 @@ def _with_verdict(wanted: Wanted, plan: Plan) -> Memory:
     if plan.proven is not None:
         memory = history.became_stable(memory, plan.proven, time, limit)
         memory = replace(memory, fallback_revision="")  # new pods boot the stable one
-    return bases.with_reports(wanted.seen, memory)
+    return named_version.with_reports(wanted.seen, memory)
 
 
 def _progress(memory: Memory) -> tuple[object, ...]:

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from hotupgrade_api.revision import revision_of
 from hotupgrade_api.strategy import Strategy, StrategyType
 from hotupgrade_operator.admission.injection.boot_config import boot_config, touched_in
-from hotupgrade_operator.release.delivery.data.data_versions import DataVersions, Touch
+from hotupgrade_operator.release.delivery.data.data_versions import DataVersions
 from hotupgrade_operator.release.wanted.find import find_wanted
 from tests.worlds.followed_image import FOLLOWS
 from tests.worlds.stopping_world import CLAIMS, SHARED, run, stopping
@@ -22,7 +22,7 @@ KINDS = pytest.mark.parametrize("kind", ["StatefulSet", "Deployment"])
 def touches(w):
     wanted = find_wanted(w.seen, w.now)
     data = DataVersions.of(wanted)
-    return {each.name: data.touched_by(each) for each in wanted.pods}
+    return {each.name: data.has_touched(each) for each in wanted.pods}
 
 
 def test_pods_show_which_image_they_have_had():
@@ -34,7 +34,7 @@ def test_pods_show_which_image_they_have_had():
         run(w, 5)
     for name, image in (("web-1", "app:2"), ("web-2", "app:3")):  # they have missed the webhook
         w.put(replace(pod(name, image), injected=False, agent=None, revision_label=""))
-    assert touches(w) == {"web-0": Touch.STABLE, "web-1": Touch.OVERTAKEN, "web-2": Touch.TARGET}
+    assert touches(w) == {"web-0": False, "web-1": True, "web-2": True}
     w.reconcile()
     assert w.seen.status.touched.pods == ["web-1", "web-2"]
 

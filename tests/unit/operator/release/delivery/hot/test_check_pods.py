@@ -20,13 +20,17 @@ from hotupgrade_operator.objects.records.inspection import (
     START_SECONDS,
     InspectionPod,
 )
-from hotupgrade_operator.release.delivery.hot import keeper
-from hotupgrade_operator.release.delivery.hot.keeper import checks_beside, unused_checks
-from hotupgrade_operator.release.delivery.hot.whole_image import FRESH_SECONDS, check_name
+from hotupgrade_operator.release.delivery.hot import whole_image
+from hotupgrade_operator.release.delivery.hot.image_check import (
+    FRESH_SECONDS,
+    check_name,
+    checks_beside,
+    unused_checks,
+)
 from hotupgrade_operator.release.delivery.plan_so_far import PlanSoFar
 from hotupgrade_operator.release.model.actions import ChangeImage, CheckImage
 from hotupgrade_operator.release.model.image_view import ImageView
-from hotupgrade_operator.release.pods.standing import Standing
+from hotupgrade_operator.release.pods.standing import Standing, Standings
 from hotupgrade_operator.release.status.waits import with_cause
 from hotupgrade_operator.release.wanted.find import find_wanted
 from tests.worlds.image_world import digest
@@ -148,7 +152,7 @@ def test_check_that_has_just_resolved_the_tag_is_not_repeated(age, changes, serv
     w.go_on(first, PodState.STARTING)
     w.happen(first, NeedsImage(Role.APP, asks=True))
     pod = changed(w.wanted.pods[0], image_containers=(check,))
-    so_far = PlanSoFar(w.wanted.target, ((pod, Standing.RUNNING),), ())
-    assert keeper.is_checked(w.wanted, pod, so_far) == serves
-    planned = [type(each) for each in keeper.actions(w.wanted, so_far, w.now)]
+    so_far = PlanSoFar(w.wanted.target, Standings([(pod, Standing.RUNNING)]), ())
+    assert whole_image.is_checked(w.wanted, pod, so_far.target) == serves
+    planned = [type(each) for each in whole_image.actions(w.wanted, so_far)]
     assert planned == [ChangeImage if serves else CheckImage]

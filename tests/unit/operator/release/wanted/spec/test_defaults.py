@@ -237,4 +237,4 @@ def test_default_replaces_no_pod_that_is_older_than_it(fields, replaced):
     )
     made = world(None)
     made.seen = replace(made.seen, spec=spec, pods=pods, generation=2)
-    assert [each.name for each, _ in replaceable(made.wanted, NOW)] == replaced
+    assert [each.name for each, _ in replaceable(made.wanted)] == replaced
