@@ -10,7 +10,6 @@ from hotupgrade_operator.release.delivery.checks.image_process import moved_tag
 from hotupgrade_operator.release.delivery.checks.prerequisites import for_overlap, gets_no_launcher
 from hotupgrade_operator.release.delivery.checks.table import is_gated
 from hotupgrade_operator.release.delivery.replace import missed_injection
-from hotupgrade_operator.release.delivery.replace.rolling import Replacement
 from hotupgrade_operator.release.model import metric_results
 from hotupgrade_operator.release.model.condition import (
     ConditionContent,
@@ -20,7 +19,7 @@ from hotupgrade_operator.release.model.condition import (
     true,
 )
 from hotupgrade_operator.release.model.resolution import Resolved
-from hotupgrade_operator.release.model.revisions import is_rejected, last_rejected, version_name
+from hotupgrade_operator.release.model.revisions import last_rejected, version_name
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.pods import second_process
 from hotupgrade_operator.release.pods.standing import Standing
@@ -33,8 +32,8 @@ from hotupgrade_operator.release.rollout.rejection import crash_of
 from hotupgrade_operator.release.status import failure, stall
 from hotupgrade_operator.release.status.pod_reports import first_of
 from hotupgrade_operator.release.status.preflight import summary
-from hotupgrade_operator.release.status.upgrade_facts import recorded_edit, with_edit
 from hotupgrade_operator.release.status.waits import with_cause
+from hotupgrade_operator.release.status.why_rolled import recorded_edit, with_edit
 
 WITHOUT_LAUNCHER = (Reason.NO_PODS, Standing.NOT_INJECTED.value)
 ROLLOUT_GOES_ON = "the workload's rollout has not ended yet"
@@ -71,9 +70,8 @@ def _main_fact(outcome: Outcome, after: HotUpgradeStatus) -> ConditionContent:
     if complete:
         return stall.with_wrong_image(wanted) or _when_complete(outcome, after, progress)
     if plan.fallback and completion.is_fallback_under_way(wanted, plan):
-        takes_steps = plan.replacement is Replacement.IN_STEPS
         text = f"{progress}; {plan.fallback.text}{crash_of(wanted, plan.target, names_log=True)}"
-        return false(Reason.ROLLING_OUT, text + ("" if takes_steps else _ungated(wanted)))
+        return false(Reason.ROLLING_OUT, text + ("" if plan.in_steps else _ungated(wanted)))
     if (stalled := stall.stall(wanted, plan)) is not None:
         kept = "" if stalled.reason == Reason.PODS_NOT_REPLACED else _kept(wanted)  # it says why
         return false(stalled.reason, f"{stalled.message}{kept}; {progress}")
@@ -88,9 +86,7 @@ def rejected_entry(wanted: Wanted, after: HotUpgradeStatus) -> HistoryEntry | No
     """Returns the history entry of the plan's revision, if that is rejected."""
     if _waits_for_first_pod(wanted):
         return None  # the spec has changed since, and no pod is left to roll back
-    if not is_rejected(after, after.rejected_revision, wanted.generation):
-        return None
-    known = last_rejected(after)
+    known = last_rejected(after) if after.rejected_generation == wanted.generation else None
     if known is None or wanted.is_accepted:
         return known
     # A pipeline that waits for the next image must not fail because of the one before.

@@ -5,23 +5,25 @@ from msgspec.structs import replace
 
 from hotupgrade_api.analysis_status import MetricStatus
 from hotupgrade_api.artifact import IMAGE_REVISION
-from hotupgrade_api.plain_text import plain
+from hotupgrade_api.plain_text import one_line
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus, Phase
-from hotupgrade_api.revision import restart_of
-from hotupgrade_api.upgrade_record import MeasuredValue, Method, Result, UpgradeRecord
+from hotupgrade_api.revision import program_of, restart_of
+from hotupgrade_api.upgrade_record import Author, MeasuredValue, Method, Result, UpgradeRecord
 from hotupgrade_operator.objects.kube.timestamps import format_time
-from hotupgrade_operator.release.model.causes import NO_CAUSE, CauseId, Why
+from hotupgrade_operator.release.model.causes import CauseId
 from hotupgrade_operator.release.model.condition import Reason
-from hotupgrade_operator.release.model.delivery import Cause
-from hotupgrade_operator.release.model.resolution import PullingForRollout
-from hotupgrade_operator.release.model.wanted import Release, Wanted
-from hotupgrade_operator.release.rollout.decision import Goal
+from hotupgrade_operator.release.model.image_source import tag_of
+from hotupgrade_operator.release.model.resolution import Invalid
+from hotupgrade_operator.release.model.revisions import entry, last_rejected, stable
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, Goal
 from hotupgrade_operator.release.rollout.outcome.settle import Outcome
-from hotupgrade_operator.release.status import upgrade_facts as facts
+from hotupgrade_operator.release.rollout.plan import Plan
+from hotupgrade_operator.release.status import why_rolled
 from hotupgrade_operator.release.status.upgrade_records import running
 
 MAX_BYTES = 64 << 10
-MAX_MESSAGE_CHARACTERS = 1000
+MAX_NAME_CHARACTERS = 253
 NO_RECORD = UpgradeRecord(number=0)
 
 Records = list[UpgradeRecord]
@@ -32,18 +34,67 @@ def with_upgrades(outcome: Outcome, after: HotUpgradeStatus) -> HotUpgradeStatus
     records = _with_image(wanted, after)
     # The records begin with the stable version, so there are none until that is known.
     if not (records and (running(records) or records[0].number == 1)):
-        if (first := facts.stable_version(wanted, after)) is None:
+        if (first := _stable_version(wanted, after)) is None:
             return after
         records = [first, *records]
-    change = _Change(outcome, after)
-    if (rejected := facts.new_rejection(wanted.seen.status, after)) is not None:
+    change, rejected = _Change(outcome, after), last_rejected(after)
+    if rejected and _is_new_rejection(rejected, wanted.seen.status):
         records = change.reject(records, rejected)
-    if (new := facts.wanted_version(wanted, plan, after)) is not None:
+    if (new := _wanted_version(wanted, plan)) is not None:
         records = change.advance(change.go_to(records, new), new)
-    records = change.note_replacement(records)
-    if len(records) > len(after.upgrades):
-        records = _shortened(records, wanted)
-    return replace(after, upgrades=records)
+    *earlier, last = records
+    if last.result in (Result.STABLE, Result.REJECTED) and last.method == Method.HOT:
+        last = why_rolled.after_result(wanted, plan, last)
+    elif not (last.result or last.reason):  # an obstacle comes first: its rolling update follows
+        last = why_rolled.with_replacement(wanted, plan, last)
+    records = [*earlier, last]
+    is_longer = len(records) > len(after.upgrades)
+    return replace(after, upgrades=_shortened(records, wanted) if is_longer else records)
+
+
+def _is_new_rejection(found: HistoryEntry, before: HotUpgradeStatus) -> bool:
+    """Returns whether the revision was rolled back, aborted or undone just now."""
+    was = entry(before, found.revision)
+    is_known = was is not None and (was.result, was.time) == (found.result, found.time)
+    return found.result == Result.REJECTED and not is_known
+
+
+def _stable_version(wanted: Wanted, status: HotUpgradeStatus) -> UpgradeRecord | None:
+    """Returns the first record: what the pods run without an upgrade, or None if not known yet."""
+    target, workload = stable(status), wanted.seen.workload
+    found = UpgradeRecord(number=1, revision=target.revision, result=Result.STABLE.value)
+    if program_of(target.revision) != IMAGE_REVISION:
+        return replace(found, version=target.version, image=target.image)
+    if not wanted.follows_workload:
+        oldest = min(wanted.pods, key=lambda pod: pod.created, default=None)
+        version = status.image_version or tag_of(oldest.first_image if oldest else "")
+        return replace(found, version=version, image=target.image) if workload.found else None
+    if workload.hold.record is not None:
+        image = workload.hold.record.good_image
+    elif wanted.release.holds_rollout or workload.rolling or not wanted.pods:
+        image = status.stable_images[-1].ref if status.stable_images else ""
+    else:
+        image = wanted.app.image
+    return replace(found, version=tag_of(image), image=image) if image else None
+
+
+def _wanted_version(wanted: Wanted, plan: Plan) -> UpgradeRecord | None:
+    """Returns what the pods go to, or None if they go nowhere."""
+    target = plan.target
+    if not wanted.follows_workload:
+        if plan.goal is Goal.KEEP or plan.waits_for_rollout:
+            return None
+        is_own = program_of(target.revision) == IMAGE_REVISION
+        version = wanted.memory.image_version if is_own else target.version
+        return UpgradeRecord(number=0, revision=target.revision, version=version)
+    image, rejected = wanted.app.image, last_rejected(wanted.memory)
+    is_rejected = plan.goal in AFTER_REJECTION and rejected is not None and rejected.image == image
+    if not image or is_rejected or isinstance(wanted.resolution, Invalid):
+        return None
+    unchecked = UpgradeRecord(number=0, version=tag_of(image), image=image)
+    if plan.goal not in (Goal.UPGRADE, Goal.WAIT):
+        return unchecked
+    return replace(unchecked, revision=target.revision, version=target.version or unchecked.version)
 
 
 class _Change:
@@ -63,8 +114,9 @@ class _Change:
             records = self._begin(self._supersede(records), version)
             found = records[-1]
         ended = found if found.result else self._end(found, self._after.analysis)
+        ended = why_rolled.with_reason(ended, why.reason, why.message)
         ended = replace(ended, result=Result.REJECTED.value)
-        return [_with_reason(ended, why.reason, why.message) if e is found else e for e in records]
+        return [ended if each is found else each for each in records]
 
     def go_to(self, records: Records, new: UpgradeRecord) -> Records:
         """Begins an upgrade, unless the pods have the version or are on their way to it."""
@@ -72,17 +124,17 @@ class _Change:
         if is_open and _is_same(records[-1], new):
             return records
         records = self._supersede(records)
-        stable = running(records)
-        if stable is None or not _is_same(stable, new):
+        known = running(records)
+        if known is None or not _is_same(known, new):
             return self._begin(records, new)
         # Until the hold has ended, status.started also names a version that has become stable.
         touched = self._wanted.seen.status.touched.revision
-        ends_halt = touched not in ("", stable.revision) and self._plan.goal is not Goal.HALT
+        ends_halt = touched not in ("", known.revision) and self._plan.goal is not Goal.HALT
         if self._is_undo or ((is_open or ends_halt) and not self._outcome.is_complete):
             return self._begin(records, new)
         # The workload may get another image while the HotUpgrade has no artifact.
         other_image = new.revision == IMAGE_REVISION and not new.image
-        if other_image and new.version not in ("", stable.version):
+        if other_image and new.version not in ("", known.version):
             fact = replace(new, ended_at=self._time, result=Result.STABLE.value)
             fact = replace(fact, cause=CauseId.IMAGE_NOT_FOLLOWED.value)
             return _appended(records, fact)
@@ -96,13 +148,12 @@ class _Change:
         revision, version = new.revision or last.revision, new.version or last.version
         last = replace(last, revision=revision, version=version)
         if wanted.release.holds_rollout and not last.method:
-            last = self._with_obstacle(last)
+            last = why_rolled.with_obstacle(wanted, plan, last)
         is_restart = restart_of(revision) == after.restart.number
         if is_restart and after.restart.cause and not last.message:
-            last = _with_reason(last, "", f"a restart for {after.restart.cause}")
-        is_undecided = new.revision and not last.method
-        if is_undecided and (why := facts.why_rolled(wanted, plan, after, last)):
-            last = _with_cause(_rolled(last), *why)
+            last = why_rolled.with_reason(last, "", f"a restart for {after.restart.cause}")
+        if new.revision and not last.method:
+            last = why_rolled.with_rollout(wanted, plan, last)
         if new.revision == after.update_revision != IMAGE_REVISION and not after.going_back:
             done, known = after.current_step_index, last.steps_ended_at
             last = replace(last, steps_ended_at=[*known, *[self._time] * done][:done])
@@ -112,62 +163,24 @@ class _Change:
             last = replace(self._end(last, measured), result=Result.STABLE.value)
         return [*records[:-1], last]
 
-    def note_replacement(self, records: Records) -> Records:
-        """The operator may also replace a pod after the rejection, to go back. And the controller
-        replaces upgraded pods if a policy has refused their labels or their ReplicaSet. An open
-        record gets its method at the end, because its other pods still get the version hot."""
-        last = records[-1]
-        if last.result == Result.REJECTED and last.method == Method.HOT:
-            last = _rolled(last) if facts.deleted_pod(self._plan) else last
-        elif (last.result, last.method) == (Result.STABLE, Method.HOT):
-            if facts.rolls_after_hold(self._wanted) and last.image == self._wanted.app.image:
-                last = _with_cause(_rolled(last), Reason.WORKLOAD_ROLLING, facts.NOT_KEPT)
-            elif facts.deleted_pod(self._plan) and last.image == self._wanted.image_of_hold:
-                why = facts.replaced_pod(self._wanted, self._plan, last)  # before the hold's end
-                last = _with_cause(_rolled(last), Reason.POD_REPLACED, why)
-        elif not last.result:
-            last = self._with_replacement(last, is_over=False)
-        return [*records[:-1], last]
-
-    def _with_obstacle(self, record: UpgradeRecord) -> UpgradeRecord:
-        """It is recorded before the hold ends. The method follows when the rollout has begun."""
-        wanted, found = self._wanted, self._wanted.resolution
-        obstacle = found.obstacle if isinstance(found, PullingForRollout) else NO_CAUSE
-        if why := obstacle or Why(CauseId.LABEL_IN_USE, wanted.seen.edit.used_label):
-            return _with_cause(record, Cause.REQUIRES_RESTART.value, why)
-        if record.reason in (Cause.REQUIRES_RESTART.value, Reason.WORKLOAD_ROLLING):
-            record = _with_cause(record, "", NO_CAUSE)
-        why = facts.why_hold_ends(self._plan)
-        if why and wanted.release is Release.NEW_IMAGE and not record.reason:
-            return _with_cause(record, Reason.WORKLOAD_ROLLING, why)
-        return record
-
-    def _with_replacement(self, record: UpgradeRecord, *, is_over: bool) -> UpgradeRecord:
-        """Until the end, an obstacle that is recorded comes first: the rolling update follows."""
-        if record.method or record.reason == Reason.POD_REPLACED or (record.reason and not is_over):
-            return record
-        why = facts.replaced_pod(self._wanted, self._plan, record)
-        return _with_cause(record, Reason.POD_REPLACED, why) if why else record
-
     def _end(self, record: UpgradeRecord, analysis: list[MetricStatus]) -> UpgradeRecord:
         values = [MeasuredValue(name=m.name, phase=m.phase.value, value=m.value) for m in analysis]
-        record = self._with_replacement(record, is_over=True)
+        record = why_rolled.with_replacement(self._wanted, self._plan, record)
         is_replaced = record.reason == Reason.POD_REPLACED
         method = record.method or (Method.ROLLED if is_replaced else Method.HOT).value
         return replace(record, ended_at=self._time, method=method, metrics=values)
 
     @property
     def _is_undo(self) -> bool:
-        request, before = self._plan.request, self._wanted.seen.status
-        is_asked = request is not None and request.done in ("undo", "undo-to")
-        return is_asked and self._after.stable_revision != before.stable_revision
+        is_asked = self._plan.request.done in ("undo", "undo-to")
+        return is_asked and self._after.stable_revision != self._wanted.seen.status.stable_revision
 
     def _begin(self, records: Records, new: UpgradeRecord) -> Records:
-        stable = running(records) or NO_RECORD
+        known = running(records) or NO_RECORD
         begun = replace(
             new,
-            previous=self._wanted.seen.status.stable_name if self._is_undo else stable.name,
-            author=facts.author(self._wanted, self._plan, new, records[-1]),
+            previous=self._wanted.seen.status.stable_name if self._is_undo else known.name,
+            author=_author(self._wanted, self._plan, new, records[-1]),
             started_at=self._time,
         )
         return _appended(records, begun)
@@ -192,10 +205,37 @@ def _with_image(wanted: Wanted, after: HotUpgradeStatus) -> Records:
     known = running(after.upgrades)
     if not wanted.follows_workload or known is None or known.image:
         return after.upgrades
-    stable = facts.stable_version(wanted, wanted.seen.status)
-    if stable is None or (stable.revision, stable.version) != (known.revision, known.version):
+    first = _stable_version(wanted, wanted.seen.status)
+    if first is None or (first.revision, first.version) != (known.revision, known.version):
         return after.upgrades
-    return [replace(each, image=stable.image) if each is known else each for each in after.upgrades]
+    return [replace(each, image=first.image) if each is known else each for each in after.upgrades]
+
+
+def _author(wanted: Wanted, plan: Plan, new: UpgradeRecord, last: UpgradeRecord) -> Author:
+    """Returns the author of the upgrade that begins now. `last` is the record before it."""
+    found = _writer(wanted, plan, new, last)
+    user, manager = (one_line(x)[:MAX_NAME_CHARACTERS] for x in (found.user, found.field_manager))
+    # An edit that is older than the last one did not start this upgrade. The removal of a field
+    # leaves no trace in managedFields.
+    time = found.time if found.time >= last.author.time else ""
+    return Author(user=user, field_manager=manager if time or not found.time else "", time=time)
+
+
+def _writer(wanted: Wanted, plan: Plan, new: UpgradeRecord, last: UpgradeRecord) -> Author:
+    if plan.request.done in ("retry", "restart", "undo", "undo-to"):
+        return wanted.seen.authors.request
+    begins_restart = plan.memory.restart.number > wanted.seen.status.restart.number
+    if begins_restart and not wanted.seen.workload.hold.new_settings:
+        return Author()  # the operator does not read who changed a ConfigMap or Secret
+    is_same = new.image == last.image if new.image else new.revision == last.revision
+    is_again = is_same and last.result == Result.REJECTED
+    if is_again and wanted.seen.generation != wanted.seen.status.accepted_generation:
+        return wanted.seen.authors.spec  # any edit tries a rejected version again
+    if not wanted.follows_workload:
+        return wanted.seen.authors.artifact
+    hold, written = wanted.seen.workload.hold.record, wanted.seen.workload.image_authors
+    of_image = written.get(wanted.app.name, Author())
+    return replace(of_image, user=hold.user if hold else "")
 
 
 def _is_same(record: UpgradeRecord, version: UpgradeRecord) -> bool:
@@ -209,18 +249,6 @@ def _is_same(record: UpgradeRecord, version: UpgradeRecord) -> bool:
     elif record.result or record.method:  # a later rolling update has no restart
         is_restart = restart_of(record.revision) < restart_of(version.revision)
     return record.image == version.image and not is_restart
-
-
-def _with_reason(record: UpgradeRecord, reason: str, message: str) -> UpgradeRecord:
-    return replace(record, reason=str(reason), message=plain(message)[:MAX_MESSAGE_CHARACTERS])
-
-
-def _rolled(record: UpgradeRecord) -> UpgradeRecord:
-    return replace(record, method=Method.ROLLED.value)
-
-
-def _with_cause(record: UpgradeRecord, reason: str, why: Why) -> UpgradeRecord:
-    return replace(_with_reason(record, reason, why.text), cause=str(why.id))
 
 
 def _appended(records: Records, new: UpgradeRecord) -> Records:

@@ -2,7 +2,7 @@
 
 A hot upgrade must give users what a new pod would. So a release goes hot only if no check in the
 tables below excludes the hot way of its spec. Otherwise Kubernetes replaces the pods, unless
-spec.strategy.type is HotOnly. `why_rolled` in status/upgrade_facts.py then writes a reason, the
+spec.strategy.type is HotOnly. status/why_rolled.py then writes a reason, the
 row's ID and the check's message to status.upgrades:
 
     RequiresRestart   "needs new pods": a row of CHECKS or IMAGE_CHECKS. `required_restart` passes
@@ -15,7 +15,7 @@ row's ID and the check's message to status.upgrades:
     WorkloadRolling   no check: a MUST_ROLL rule of rollout/actions/end_of_hold.py has ended the
                       hold. Or none began: the template has changed in more than a hot upgrade
                       brings, a rollout was paused or under way, or the webhook did not answer
-    PodReplaced       no check: a single pod did not stay (`replaced_pod`, beside `why_rolled`)
+    PodReplaced       no check: a single pod did not stay (`with_replacement` in why_rolled.py)
     ScaledToZero      no check: there were no pods
 
 tools/rolling_causes.py has the cause and the cure of each ID, for the manual.
