@@ -19,6 +19,8 @@ from hotupgrade_api.launcher_status import ProcessGeneration
 
 ANSWER_SECONDS = 1.0
 FIRST_BYTES = (b"\x16\x03", b"\x15\x03")  # of a record with a handshake, or an alert: RFC 8446, 5.1
+# Some plain servers answer only after it. One with TLS ignores less than a record's header.
+END_OF_HEAD = b"\r\n\r\n"
 
 
 def ports_to_ask(
@@ -45,7 +47,7 @@ async def _has_tls(host: str, port: int, process: ProcessGeneration) -> bool:
     with suppress(OSError):  # also TimeoutError
         async with asyncio.timeout(ANSWER_SECONDS):
             with await connected(host, port, process.probe) as connection:
-                await loop.sock_sendall(connection, _client_hello())
+                await loop.sock_sendall(connection, _client_hello() + END_OF_HEAD)
                 return (await loop.sock_recv(connection, 4096)).startswith(FIRST_BYTES)
     return False
 

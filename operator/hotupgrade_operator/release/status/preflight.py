@@ -136,7 +136,7 @@ def _unchecked(wanted: Wanted) -> Iterator[PreflightFinding]:
     is_assumed = not (is_checked or wanted.images.unknown_stop_signal)
     if is_assumed and uses_signal_of_image(wanted.image_facts):
         text = (
-            "the old process gets SIGTERM, unless you name its STOPSIGNAL: set "
+            "the image's STOPSIGNAL is unknown, so the app's handlers decide: set "
             "spec.handoff.stopSignal, or install the chart with images.enabled: true"
         )
         yield _finding(PreflightCheck.STOP_SIGNAL, PASSED, text)
