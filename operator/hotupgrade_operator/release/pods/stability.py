@@ -10,13 +10,9 @@ from datetime import datetime
 
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import RememberedStatus
-from hotupgrade_operator.objects.kube.timestamps import (
-    format_unix_time,
-    is_before,
-    seconds_since,
-)
+from hotupgrade_operator.objects.kube.timestamps import format_unix_time, is_before, seconds_since
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
-from hotupgrade_operator.release.pods.standing import NOT_COUNTED, Standing, Standings
+from hotupgrade_operator.release.pods.standing import FINISHED, Standing, Standings
 
 UNHEALTHY = (Standing.BOOTED, Standing.FAILED)  # young pods, too
 START_SECONDS = 120.0  # a pod that takes longer may never find a node; it is upgraded when it runs
@@ -27,17 +23,14 @@ def is_stable(wanted: Wanted, standings: Standings) -> bool:
     half of all pods do: there may be few old ones. At least one must be ready."""
     if none_is_ready(standings) or misses_pods(wanted):
         return False
-    counted = [(pod, standing) for pod, standing in standings if standing not in NOT_COUNTED]
-    done = sum(standing is Standing.DONE for _, standing in counted)
-    return 2 * done > len(counted) and all(
-        standing is Standing.DONE or (standing not in UNHEALTHY and is_young(wanted.memory, pod))
-        for pod, standing in counted
-    )
+    left = standings.without(*FINISHED)
+    are_young = not left.has(*UNHEALTHY) and all(is_young(wanted.memory, pod) for pod in left.pods)
+    return are_young and standings.number(Standing.DONE) > len(left)
 
 
 def misses_pods(wanted: Wanted) -> bool:
     """Returns whether a pod that may have started the version is still being replaced."""
-    present = sum(pod.runs and not pod.is_ending for pod in wanted.pods)
+    present = sum(pod.runs for pod in wanted.staying_pods)
     has_started = wanted.memory.touched.revision not in ("", wanted.memory.stable_revision)
     return has_started and present < (wanted.seen.workload.replicas or 0)
 
@@ -54,8 +47,8 @@ def starts_soon(pod: AssessedPod, now: datetime) -> bool:
 
 def none_is_ready(standings: Standings) -> bool:
     """Returns whether some pods are done, and none of them is ready."""
-    done = [pod.ready for pod, standing in standings if standing is Standing.DONE]
-    return bool(done) and not any(done)
+    done = standings.at(Standing.DONE)
+    return bool(done) and not any(pod.ready for pod in done)
 
 
 def turned_unready(standings: Standings, revision: str) -> AssessedPod | None:
@@ -66,13 +59,11 @@ def turned_unready(standings: Standings, revision: str) -> AssessedPod | None:
     no pod that has committed the revision is ready.
     """
     also_committed = none_is_ready(standings)
-    for pod, standing in standings:
-        progress = pod.progress if pod.unready_since and pod.responds else None
-        if progress is None or progress.revision != revision or standing is Standing.ABSENT:
+    for pod in standings.present:
+        progress = pod.upgrade_to(revision) if pod.unready_since and pod.responds else None
+        if progress is None:
             continue
-        has_users = progress.state is PodState.WATCHING or (
-            progress.state is PodState.HOLDING and progress.weight > 0
-        )
+        has_users = pod.state is PodState.WATCHING or (pod.state is PodState.HOLDING and pod.weight)
         # A restarted container's launcher has no upgrade. Its agent is about to report that, and
         # the version then gets one more try.
         runs = has_users and not pod.has_restarted_since_upgrade

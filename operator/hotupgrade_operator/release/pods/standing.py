@@ -5,7 +5,7 @@ of memory, must not reject a good version. A revision is made for one image, so 
 with another image goes back to its own program.
 """
 
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable
 from enum import Enum
 from functools import cached_property
 
@@ -15,13 +15,11 @@ from msgspec.structs import replace
 from hotupgrade_api.agent_messages import FailureReason, Progress
 from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.command_order import command_id, is_older
-from hotupgrade_api.launcher_status import Base
-from hotupgrade_api.pod_state import FINAL, PodState
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.revision import program_of, restart_of
 from hotupgrade_api.stop_first import Permit
 from hotupgrade_operator.objects.kube.timestamps import format_unix_time, is_before
 from hotupgrade_operator.release.model.memory import Memory
-from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.revisions import IMAGE, Target, entry, stable
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
 
@@ -48,6 +46,12 @@ class Standing(Enum):
 
 
 REPORTED = tuple(each for each in Standing if each is not Standing.REPLACED)  # see `reported`
+IN_FLIGHT = (Standing.RUNNING, Standing.PROCESS_HELD, Standing.OTHER)
+SERVING = (Standing.DONE, Standing.PROCESS_HELD)
+NOT_COUNTED = (Standing.ABSENT, Standing.SUPERSEDED)
+FINISHED = (*NOT_COUNTED, Standing.DONE)
+# An upgrade to the revision needs no artifact in these pods.
+NEEDS_NO_ARTIFACT = (Standing.DONE, Standing.BOOTED, Standing.OTHER)
 
 
 class Standings(tuple[tuple[AssessedPod, Standing], ...]):
@@ -87,103 +91,171 @@ class Standings(tuple[tuple[AssessedPod, Standing], ...]):
 
 
 class Attempt(msgspec.Struct, frozen=True, dict=True):
-    """One attempt at one revision. A struct, because a plan makes one for each pod that starts."""
+    """The present attempt at a target. A struct, because a plan makes one for each pod that
+    starts."""
 
-    revision: str
-    owner: str  # UID of the HotUpgrade: a new one counts from 1 again
-    number: int
-    base: Base | None  # that the revision was made for; None: any
-    image: str = ""  # pods with this image have the revision's program without an artifact
-    begun: Sequence[str] = ()  # UIDs of pods whose upgrade has not ended yet
-    is_stable: bool = False  # the revision is the stable one
-    is_started: bool = False  # pods commit it before its start, so a commit proves nothing
-    has_steps_left: bool = False
-    follows_rejection: bool = False  # an earlier attempt at the revision was rejected
+    wanted: Wanted
+    target: Target
+
+    @property
+    def is_stable(self) -> bool:
+        return self.target.revision == self.wanted.memory.stable_revision
 
     @cached_property
     def in_flight(self) -> frozenset[str]:
-        return frozenset(self.begun)
+        """The UIDs of the pods whose upgrade has not ended yet."""
+        return frozenset(self.wanted.memory.in_flight)
 
     def command_id(self, tries: int = 0) -> str:
-        """A restarted operator sends the same ID, so the agent acts on it once."""
-        return command_id(self.revision, self.owner, self.number, tries)
+        """A restarted operator sends the same ID, so the agent acts on it once. It has the UID of
+        the HotUpgrade, because a new one counts from 1 again."""
+        owner, number = self.wanted.seen.uid, self.wanted.memory.attempt
+        return command_id(self.target.revision, owner, number, tries)
 
-    def has_failed(self, pod: AssessedPod, progress: Progress) -> bool:
+    def has_failed(self, pod: AssessedPod) -> bool:
         """A failure counts even if an earlier attempt started the upgrade. An upgrade that we
         stopped, or that lacked resources, has not failed. After a restart of its container, it gets
         one more try: the node or a person may have caused that."""
-        if progress.state is not PodState.FAILED or lacked_resources(pod) or must_stop_first(pod):
+        last, revision = pod.upgrade_in(PodState.FAILED), self.target.revision
+        if last is None or lacked_resources(pod) or must_stop_first(pod):
             return False
-        if (
-            progress.interrupted
-            and self.tries_of(pod) == 1
-            and not _keeps_failed(pod, self.revision)
-            and not killed_for_memory(pod)
-        ):
+        tries, is_kept = self.tries_of(pod), _keeps_version(pod, revision)
+        if last.interrupted and tries == 1 and not (is_kept or killed_for_memory(pod)):
             return False
-        requested = progress.reason is FailureReason.REQUESTED
-        failed_now = pod.uid in self.in_flight and progress.revision == self.revision
-        counts = failed_now and not requested and not self._was_given_up(pod, progress)
-        return counts or self.tries_of(pod) > 0
-
-    def _was_given_up(self, pod: AssessedPod, progress: Progress) -> bool:
-        """A try of a rejected attempt may fail before its rollback arrives. It lacks the fix, so it
-        must not reject a retry. A pod that keeps the failed version would get no new try."""
-        is_earlier = self.follows_rejection and is_older(progress.id, self.command_id())
-        return is_earlier and not _keeps_failed(pod, self.revision)
+        # A try of a rejected attempt may fail before its rollback arrives. It lacks the fix, so it
+        # must not reject a retry. A pod that keeps the failed version would get no new try.
+        was_rejected = revision in self.wanted.memory.once_rejected
+        was_given_up = was_rejected and is_older(last.id, self.command_id()) and not is_kept
+        failed_now = pod.uid in self.in_flight and last.revision == revision
+        is_requested = last.reason is FailureReason.REQUESTED
+        return tries > 0 or (failed_now and not (is_requested or was_given_up))
 
     def tries_of(self, pod: AssessedPod) -> int:
         """Counts this attempt's failed tries in the pod, from its agent's last command."""
-        progress = pod.progress
-        if progress is None or progress.state is not PodState.FAILED:
+        if (last := pod.upgrade_in(PodState.FAILED)) is None:
             return 0
-        prefix, _, tries = progress.id.rpartition(".")
-        if f"{prefix}.0" != self.command_id() or not tries.isdecimal():
-            return 0
-        return int(tries) + 1
+        prefix, _, tries = last.id.rpartition(".")
+        return int(tries) + 1 if f"{prefix}.0" == self.command_id() and tries.isdecimal() else 0
 
 
-def standing_of(pod: AssessedPod, attempt: Attempt) -> Standing:
-    revision, agent = attempt.revision, pod.agent
+def find_standings(
+    wanted: Wanted, target: Target, only: Iterable[AssessedPod] | None = None
+) -> Standings:
+    """On the way forward, every pod goes to the same target."""
+    attempt, pods = Attempt(wanted, target), wanted.pods if only is None else only
+    return Standings((pod, _on_way_forward(pod, attempt)) for pod in pods)
+
+
+def find_rollback_standings(wanted: Wanted, replaced: Collection[str] = ()) -> Standings:
+    """On the way back, each pod goes to the stable target for its image. `replaced` names the pods
+    that were created with the rejected one."""
+    attempts = {each.revision: Attempt(wanted, each) for each in (IMAGE, stable(wanted.memory))}
+
+    def standing(pod: AssessedPod) -> Standing:
+        attempt = attempts[stable_target(wanted.memory, pod).revision]
+        return Standing.REPLACED if pod.name in replaced else _standing(pod, attempt)
+
+    return Standings((pod, standing(pod)) for pod in wanted.pods)
+
+
+def stable_target(memory: Memory, pod: AssessedPod) -> Target:
+    """Returns the stable revision, or the image's own if that one was made for another image."""
+    target = stable(memory)
+    # With a twin, the app's container may no longer have its first image.
+    has_first = pod.twin is None or pod.twin.app.version.revision == IMAGE_REVISION
+    if target.image and pod.base_image == target.image and has_first:
+        return target if restart_of(target.revision) else IMAGE
+    return IMAGE if _has_other_image(pod, target) else target
+
+
+def _has_other_image(pod: AssessedPod, target: Target) -> bool:
+    """The revision `image` has no artifact, and fits any image."""
+    return bool(target.artifact and pod.agent and pod.agent.base.is_other_image(target.base))
+
+
+def _on_way_forward(pod: AssessedPod, attempt: Attempt) -> Standing:
+    """A pod that booted the stable revision is done, ready or not, unless a stop took it down."""
+    found, wanted = _standing(pod, attempt), attempt.wanted
+    if found is Standing.PROCESS_HELD and wanted.spec.strategy.flips_in_waves and not pod.weight:
+        return Standing.RUNNING  # it waits for its wave, and does not serve yet
+    if found is Standing.BOOTED and attempt.is_stable and not _is_unready_by_stop(wanted, pod):
+        return Standing.DONE
+    return found
+
+
+def _is_unready_by_stop(wanted: Wanted, pod: AssessedPod) -> bool:
+    """Returns whether it has not been back in its Services since its last stop. A pipeline must
+    wait for that, even if the release has its result: a revision becomes stable without its young
+    pods, and a rejection comes before the previous version has started again."""
+    progress, memory = pod.progress, wanted.memory
+    if progress is None or pod.stop is None:
+        return False
+    began, ended = format_unix_time(progress.started_at), format_unix_time(progress.finished_at)
+    if pod.is_down or pod.recovery or began <= pod.unready_since <= ended:
+        return True
+    # A pod that an undone release has stopped or withdrawn must serve again first, or the undo
+    # would succeed while it is down. The end of its gap is not enough: it gets clients only when
+    # the kubelet has probed it again. An undo has no hold if it is that of a named version, or has
+    # missed the webhook.
+    is_unheld = memory.has_open_release and not wanted.release.holds_rollout
+    known = entry(memory, memory.stable_revision)
+    if not (wanted.release is Release.UNDO or is_unheld) or (
+        known and is_before(began, known.time)
+    ):
+        return False
+    return pod.stop.permit is not Permit.STAGE or not is_before(pod.unready_since, began)
+
+
+def _standing(pod: AssessedPod, attempt: Attempt) -> Standing:
+    """Without its artifact, only pods that ran the revision before can go back to it."""
+    found, target = _as_observed(pod, attempt), attempt.target
+    is_own = program_of(target.revision) == IMAGE_REVISION
+    if target.artifact or is_own or found in NEEDS_NO_ARTIFACT:
+        return found
+    last = pod.progress
+    ran_before = last is not None and target.revision in (last.previous_revision, last.revision)
+    return found if ran_before else Standing.ABSENT
+
+
+def _as_observed(pod: AssessedPod, attempt: Attempt) -> Standing:
+    revision, image, agent = attempt.target.revision, attempt.target.image, pod.agent
     if pod.is_ending or pod.is_left_out or not (pod.runs or pod.needs_replacement):
         return Standing.ABSENT
     if not pod.injected:
         return _without_launcher(pod, attempt)
     if agent is None or agent.launcher is None:
         return _without_answer(pod, attempt)
-    progress = agent.progress
-    if progress is not None and progress.state not in FINAL:
+    if progress := pod.open_upgrade:
         if progress.revision != revision:
             return Standing.OTHER
         return Standing.PROCESS_HELD if progress.state is PodState.HOLDING else Standing.RUNNING
-    is_kept = _keeps_failed(pod, revision)
-    if progress and is_kept and not attempt.is_stable and attempt.has_failed(pod, progress):
+    if _keeps_version(pod, revision) and not attempt.is_stable and attempt.has_failed(pod):
         return Standing.FAILED
     is_proven = pod.ready and pod.recovery is None
-    if attempt.image and runs_its_image(pod, attempt.image) and has_restart(pod, revision):
+    if image and runs_its_image(pod, image) and has_restart(pod, revision):
         return Standing.DONE if is_proven else Standing.BOOTED
-    if agent.base.is_other_image(attempt.base):
+    if _has_other_image(pod, attempt.target):
         return Standing.SUPERSEDED
     if pod.revision == revision and pod.committed_revision == revision:
-        upgraded_hot = progress is not None and progress.revision == revision and not pod.stop
-        return Standing.DONE if is_proven or upgraded_hot else Standing.BOOTED
+        is_done = is_proven or (pod.upgrade_to(revision) and not pod.stop)
+        return Standing.DONE if is_done else Standing.BOOTED
     if agent.superseded and pod.committed_revision == revision:
         return Standing.SUPERSEDED  # the launcher found another base than the revision's
     if not pod.hot_capable:
         return Standing.NOT_CAPABLE
-    if progress is not None and attempt.has_failed(pod, progress):
-        superseded = progress.reason is FailureReason.SUPERSEDED
-        return Standing.SUPERSEDED if superseded else Standing.FAILED
-    return Standing.WAITING
+    if not attempt.has_failed(pod):
+        return Standing.WAITING
+    return Standing.SUPERSEDED if _failed_with(pod, FailureReason.SUPERSEDED) else Standing.FAILED
 
 
 def _without_answer(pod: AssessedPod, attempt: Attempt) -> Standing:
-    is_own = program_of(pod.committed_revision) in ("", IMAGE_REVISION)
-    is_new = is_own and pod.origin == attempt.image and not attempt.is_stable
+    target = attempt.target
+    is_new = pod.runs_own_program and pod.origin == target.image and not attempt.is_stable
     if is_new and not (pod.may_overlap or pod.node_is_lost):
         return Standing.BOOTED  # another new pod would do no better
-    has_it = pod.committed_revision == attempt.revision and pod.uid not in attempt.in_flight
-    is_proven = pod.ready and not attempt.is_started  # a pod is also ready while its clients wait
+    has_it = pod.committed_revision == target.revision and pod.uid not in attempt.in_flight
+    # A pod commits a version that touches data before its start, and is ready while clients wait.
+    is_proven = pod.ready and target.revision != attempt.wanted.memory.touched.revision
     return Standing.DONE if has_it and is_proven else Standing.UNREACHABLE
 
 
@@ -191,19 +263,21 @@ def _without_launcher(pod: AssessedPod, attempt: Attempt) -> Standing:
     """A followed image has arrived in a pod that was created with it. Such a pod is no canary,
     because neither routes nor an analysis find it. Otherwise a pod may lack the launcher only if
     the image's command was not known, if injection was suspended, or if it stays without one."""
-    has_image = bool(attempt.image) and pod.origin == attempt.image
-    is_own = has_image or program_of(attempt.revision) == IMAGE_REVISION
+    target, memory = attempt.target, attempt.wanted.memory
+    step = memory.current_step_index if target.revision == memory.update_revision else 0
+    has_steps_left = not attempt.is_stable and step < len(attempt.wanted.seen.spec.strategy.steps)
+    has_image = bool(target.image) and pod.origin == target.image
+    is_own = has_image or program_of(target.revision) == IMAGE_REVISION
     is_expected = pod.command_of_image or pod.record.suspended or pod.needs_no_launcher
-    has_arrived = (has_image and not attempt.has_steps_left) or (is_own and is_expected)
-    if has_arrived and has_restart(pod, attempt.revision):
+    has_arrived = (has_image and not has_steps_left) or (is_own and is_expected)
+    if has_arrived and has_restart(pod, target.revision):
         return Standing.DONE if pod.ready else Standing.BOOTED
     return Standing.NOT_INJECTED
 
 
 def runs_its_image(pod: AssessedPod, image: str) -> bool:
     """Returns whether the pod has this image, and runs the program in it."""
-    agent = pod.agent
-    if agent is None or agent.base.image != image:
+    if pod.agent is None or pod.base_image != image:
         return False
     return pod.revision == pod.committed_revision and program_of(pod.revision) == IMAGE_REVISION
 
@@ -236,8 +310,8 @@ def failed_hand_over(pod: AssessedPod) -> Progress | None:
 
 def killed_for_memory(pod: AssessedPod) -> Progress | None:
     """Returns the pod's last upgrade if the kernel ended the container with both processes."""
-    last = pod.progress if pod.was_oom_killed and pod.stop is None else None
-    if last is None or last.state is not PodState.FAILED or last.retired or not last.interrupted:
+    last = pod.upgrade_in(PodState.FAILED) if pod.was_oom_killed and pod.stop is None else None
+    if last is None or last.retired or not last.interrupted:
         return None
     why = "the kernel killed the container while two processes shared its memory limit"
     return replace(last, message=f"{why}; raise the limit")
@@ -261,12 +335,9 @@ def waits_in_vain(pod: AssessedPod, standing: Standing) -> bool:
     return is_refused and (awaits_container or (pod.is_stopping_first and not may_stop))
 
 
-def _keeps_failed(pod: AssessedPod, revision: str) -> bool:
-    """Returns whether the revision failed after the stop, and the pod still has it."""
-    progress = pod.progress
-    has_failed = progress is not None and progress.state is PodState.FAILED
-    is_started = pod.stop is not None and pod.stop.started
-    return has_failed and is_started and pod.committed_revision == revision
+def _keeps_version(pod: AssessedPod, revision: str) -> bool:
+    """Returns whether the revision has started after a stop, and the pod still has it."""
+    return pod.started_after_stop and pod.committed_revision == revision
 
 
 def found_other_libraries(pod: AssessedPod) -> Progress | None:
@@ -282,12 +353,12 @@ def fetch_failed(pod: AssessedPod) -> Progress | None:
 def lacked_resources(pod: AssessedPod) -> Progress | None:
     """Returns the pod's last upgrade if the launcher had no memory or kernel resources for a second
     process. That says nothing about the new version."""
-    return None if pod.stop and pod.stop.started else _failed_with(pod, *SHORTAGES)
+    return None if pod.started_after_stop else _failed_with(pod, *SHORTAGES)
 
 
 def uses_own_program(pod: AssessedPod, revision: str, image: str) -> bool:
     """Returns whether a restart of this followed image needs no copy of it in the pod."""
-    return bool(restart_of(revision) and image and pod.agent and pod.agent.base.image == image)
+    return bool(restart_of(revision) and image and pod.base_image == image)
 
 
 def needs_no_copy(pod: AssessedPod, revision: str, image: str) -> bool:
@@ -297,135 +368,6 @@ def needs_no_copy(pod: AssessedPod, revision: str, image: str) -> bool:
     return is_restart or uses_own_program(pod, revision, image)
 
 
-IN_FLIGHT = (Standing.RUNNING, Standing.PROCESS_HELD, Standing.OTHER)
-
-SERVING = (Standing.DONE, Standing.PROCESS_HELD)
-NOT_COUNTED = (Standing.ABSENT, Standing.SUPERSEDED)
-
-FINISHED = (Standing.ABSENT, Standing.SUPERSEDED, Standing.DONE)
-
-
 def _failed_with(pod: AssessedPod, *reasons: FailureReason) -> Progress | None:
-    progress = pod.progress
-    if progress is None or progress.reason not in reasons:
-        return None
-    return progress if progress.state is PodState.FAILED else None
-
-
-# An upgrade to the revision needs no artifact in these pods.
-NEEDS_NO_ARTIFACT = (Standing.DONE, Standing.BOOTED, Standing.OTHER)
-
-
-def find_standings(
-    wanted: Wanted, target: Target, only: Iterable[AssessedPod] | None = None
-) -> Standings:
-    """On the way forward, every pod goes to the same target."""
-    memory = wanted.memory
-    this = attempt(wanted.seen, memory, target)
-    pods = wanted.pods if only is None else only
-    found = Standings((pod, _standing(pod, target, this)) for pod in pods)
-    if wanted.spec.strategy.flips_in_waves:  # a pod that waits for its wave does not serve yet
-        found = Standings((p, Standing.RUNNING if _awaits_wave(p, s) else s) for p, s in found)
-    if target.revision != memory.stable_revision:
-        return found
-    # A pod that booted the stable revision is done, ready or not. One that an undone release has
-    # stopped must serve again first, or the undo would succeed while that pod is down. An undo has
-    # no hold if it is that of a named version, or has missed the webhook.
-    is_unheld = memory.has_open_release and not wanted.release.holds_rollout
-    is_undone = wanted.release is Release.UNDO or is_unheld
-
-    def is_done(pod: AssessedPod) -> bool:
-        if _is_unready_by_its_stop(pod):
-            return False
-        return not (is_undone and _may_be_unready_by_release(memory, pod))
-
-    return Standings(
-        (pod, Standing.DONE if s is Standing.BOOTED and is_done(pod) else s) for pod, s in found
-    )
-
-
-def find_rollback_standings(wanted: Wanted, replaced: Collection[str] = ()) -> Standings:
-    """On the way back, each pod goes to the stable target for its image. `replaced` names the pods
-    that were created with the rejected one."""
-    memory = wanted.memory
-    attempts = {t.revision: attempt(wanted.seen, memory, t) for t in (IMAGE, stable(memory))}
-    targets = ((pod, stable_target(memory, pod)) for pod in wanted.pods)
-    return Standings(
-        (
-            pod,
-            Standing.REPLACED if pod.name in replaced else _standing(pod, t, attempts[t.revision]),
-        )
-        for pod, t in targets
-    )
-
-
-def stable_target(memory: Memory, pod: AssessedPod) -> Target:
-    """Returns the stable revision, or the image's own if that one was made for another image."""
-    target = stable(memory)
-    image = pod.agent.base.image if pod.agent else ""
-    # With a twin, the app's container may no longer have its first image.
-    has_first = pod.twin is None or pod.twin.app.version.revision == IMAGE_REVISION
-    if image and image == target.image and has_first:
-        return target if restart_of(target.revision) else IMAGE
-    if target.artifact and pod.agent and pod.agent.base.is_other_image(target.base):
-        return IMAGE
-    return target
-
-
-def attempt(seen: Observation, memory: Memory, target: Target) -> Attempt:
-    """Returns the present attempt at the target."""
-    is_stable = target.revision == memory.stable_revision
-    step = memory.current_step_index if target.revision == memory.update_revision else 0
-    return Attempt(
-        target.revision,
-        seen.uid,
-        memory.attempt,
-        target.base if target.artifact else None,  # the revision `image` fits any image
-        target.image,
-        memory.in_flight,
-        is_stable=is_stable,
-        is_started=target.revision == memory.touched.revision,
-        has_steps_left=not is_stable and step < len(seen.spec.strategy.steps),
-        follows_rejection=target.revision in memory.once_rejected,
-    )
-
-
-def _standing(pod: AssessedPod, target: Target, this: Attempt) -> Standing:
-    found = standing_of(pod, this)
-    is_own = program_of(target.revision) == IMAGE_REVISION
-    if target.artifact or is_own or found in NEEDS_NO_ARTIFACT:
-        return found
-    # Without its artifact, only pods that ran the revision before can go back to it.
-    last = pod.progress
-    ran_before = last is not None and target.revision in (last.previous_revision, last.revision)
-    return found if ran_before else Standing.ABSENT
-
-
-def _may_be_unready_by_release(memory: Memory, pod: AssessedPod) -> bool:
-    """Returns whether a release after the stable one has stopped or withdrawn this unready pod. The
-    end of its gap is not enough: it gets clients only when the kubelet has probed it again."""
-    if pod.progress is None or pod.stop is None:
-        return False
-    began = format_unix_time(pod.progress.started_at)
-    known = entry(memory, memory.stable_revision)
-    if known and is_before(began, known.time):
-        return False
-    return pod.stop.permit is not Permit.STAGE or not is_before(pod.unready_since, began)
-
-
-def _is_unready_by_its_stop(pod: AssessedPod) -> bool:
-    """Returns whether it has not been back in its Services since its last stop. A pipeline must
-    wait for that, even if the release has its result: a revision becomes stable without its young
-    pods, and a rejection comes before the previous version has started again."""
-    progress = pod.progress
-    if progress is None or pod.stop is None:
-        return False
-    if pod.is_down or pod.recovery:
-        return True
-    began, ended = format_unix_time(progress.started_at), format_unix_time(progress.finished_at)
-    return began <= pod.unready_since <= ended
-
-
-def _awaits_wave(pod: AssessedPod, standing: Standing) -> bool:
-    progress = pod.progress
-    return standing is Standing.PROCESS_HELD and progress is not None and not progress.weight
+    last = pod.upgrade_in(PodState.FAILED)
+    return last if last and last.reason in reasons else None

@@ -37,9 +37,9 @@ from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wante
 from hotupgrade_operator.release.pods.standing import (
     FINISHED,
     IN_FLIGHT,
+    Attempt,
     Standing,
     Standings,
-    attempt,
     lacked_resources,
     stable_target,
     waits_in_vain,
@@ -249,7 +249,7 @@ def _for_obstacle(
 def _lasting_shortage(wanted: Wanted, pod: AssessedPod, target: Target) -> Obstacle | None:
     """Says what the launcher still lacks for a second process after the last try."""
     failed = lacked_resources(pod)
-    if not failed or attempt(wanted.seen, wanted.memory, target).tries_of(pod) < MOST_TRIES:
+    if not failed or Attempt(wanted, target).tries_of(pod) < MOST_TRIES:
         return None
     finding = Finding("", f"{pod.name}: {failed.message}", id=CauseId.RESOURCE_SHORTAGE)
     return Obstacle(Cause.RESOURCE_SHORTAGE, finding)

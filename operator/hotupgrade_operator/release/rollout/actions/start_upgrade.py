@@ -25,9 +25,9 @@ from hotupgrade_operator.release.model.revisions import STABLE, Target, entry
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.pods.second_process import can_enlarge, has_two_processes
 from hotupgrade_operator.release.pods.standing import (
+    Attempt,
     Standing,
     Standings,
-    attempt,
     must_stop_first,
     stable_target,
     uses_own_program,
@@ -44,7 +44,7 @@ def may_start(wanted: Wanted, pod: AssessedPod, standing: Standing, target: Targ
         return False
     if data_versions.is_outdated(wanted, pod, target):
         return False
-    tries = attempt(wanted.seen, wanted.memory, target).tries_of(pod)
+    tries = Attempt(wanted, target).tries_of(pod)
     if standing is Standing.WAITING:
         return not tries or must_stop_first(pod) or _has_paused(wanted, pod, tries)
     to_stable = stable_target(wanted.memory, pod).revision == target.revision
@@ -60,7 +60,7 @@ def start(wanted: Wanted, pod: AssessedPod, target: Target, *, holds_process: bo
             return []
         if pod.headroom is not None and pod.headroom.enough > pod.headroom.limit:
             return [Enlarge(pod, target, pod.headroom.enough)]
-    this = attempt(wanted.seen, wanted.memory, target)
+    this = Attempt(wanted, target)
     command_id = this.command_id(this.tries_of(pod))
     given, stop = _configuration(wanted, pod, target), stop_first.options(wanted, pod, target)
     return [StartUpgrade(pod, command_id, target, holds_process, given, stop)]
