@@ -38,7 +38,7 @@ from hotupgrade_operator.release.model.image_source import image_source
 from hotupgrade_operator.release.model.image_view import NO_IMAGES, ImageView
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.wanted import ImageFacts
-from hotupgrade_operator.release.pods.identity import BY_PORT, KUBERNETES
+from hotupgrade_operator.release.pods.second_process import BY_PORT, KUBERNETES
 from hotupgrade_operator.release.status.preflight import template_findings
 from hotupgrade_operator.release.wanted import validation
 from hotupgrade_operator.release.wanted.drift import missing_launcher

@@ -19,7 +19,7 @@ from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.upgrade_record import FailureLog
 from hotupgrade_operator.objects.crash_line import OF_LAUNCHER, crash_line
 from hotupgrade_operator.objects.kube.timestamps import format_exact_time
-from hotupgrade_operator.release.model.history import Rejection
+from hotupgrade_operator.release.model.revisions import Rejection
 from hotupgrade_operator.release.model.wanted import Wanted
 
 MAX_LINE_CHARACTERS = 500

@@ -56,6 +56,8 @@ class Memory(RememberedStatus, frozen=True, kw_only=True):
         stable = [each.image for each in records if each.result == Result.STABLE]
         rejected = [each for each in records if each.result == Result.REJECTED]
         recent = takewhile(lambda each: each.result != Result.STABLE, reversed(records))
+        stalled = status.condition(ConditionType.STALLED)
+        lacks_image = stalled.reason == Reason.IMAGE_UNAVAILABLE
         return cls(
             **_remembered(status),
             released_images=frozenset(each.image for each in records if each.image),
@@ -74,7 +76,7 @@ class Memory(RememberedStatus, frozen=True, kw_only=True):
             ),
             unreachable_since=_failed_since(status, Cause.UNREACHABLE),
             not_injected_since=_failed_since(status, Cause.NOT_INJECTED),
-            image_unavailable_since=_stalled_since(status, Reason.IMAGE_UNAVAILABLE),
+            image_unavailable_since=stalled.last_transition_time if lacks_image else "",
             forbids_overlap=any(
                 each.check == PreflightCheck.STOP_FIRST
                 or (each.check in OF_OVERLAP and each.level == PreflightLevel.BLOCK)
@@ -116,11 +118,6 @@ def _remembered(source: RememberedStatus) -> dict[str, Any]:
 
 def _failed_since(status: HotUpgradeStatus, cause: Cause) -> dict[str, str]:
     return {pod.name: pod.since for pod in status.failed_pods if pod.reason == cause.value}
-
-
-def _stalled_since(status: HotUpgradeStatus, reason: Reason) -> str:
-    stalled = (each for each in status.conditions if each.type == ConditionType.STALLED)
-    return next((each.last_transition_time for each in stalled if each.reason == reason), "")
 
 
 NO_MEMORY = Memory.of(HotUpgradeStatus())  # of a new HotUpgrade

@@ -4,8 +4,7 @@ health.py          whether a pod is available, and why not
 budget.py          which pods may stop, or be replaced or deleted
 standing.py        where each pod is on its way to a revision
 stability.py       when a revision becomes the stable one
-second_process.py  whether a pod runs a second process, and whether its limits allow one
-identity.py        signs that two processes would share a pod's identity
+second_process.py  whether a pod runs a second process, and what speaks against one
 sources.py         which pods can check a source, or pass on a file
 agent_activity.py  which changes of an agent's status need a reconcile
 """

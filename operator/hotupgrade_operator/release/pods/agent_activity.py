@@ -12,8 +12,12 @@ from hotupgrade_api.twin import Part
 from hotupgrade_operator.release.model.image_source import image_source
 from hotupgrade_operator.release.model.memory_headroom import headroom_of
 from hotupgrade_operator.release.model.wanted import Wanted
-from hotupgrade_operator.release.pods.identity import keeps_connections, signs
-from hotupgrade_operator.release.pods.second_process import reports_two_processes, start_costs
+from hotupgrade_operator.release.pods.second_process import (
+    identity_signs,
+    keeps_connections,
+    reports_two_processes,
+    start_costs,
+)
 
 # A plan does the same in all of these.
 PASSING = (
@@ -88,6 +92,9 @@ def _content(status: AgentStatus) -> tuple[object, ...]:
     rest = replace(status, token="", sequence=0, clock=0.0, launcher=None, store_room_bytes=None)
     room = headroom_of(status.launcher)
     limits = room and (room.lacks, room.tight), start_costs(status.launcher)
-    peers = status.launcher and (keeps_connections(status.launcher), *signs(status.launcher))
+    peers = status.launcher and (
+        keeps_connections(status.launcher),
+        *identity_signs(status.launcher),
+    )
     is_locked = bool(status.launcher and status.launcher.locked_file)
     return is_idle(status), is_watchable(status), rest, limits, peers, is_locked

@@ -1,7 +1,10 @@
-"""Decides whether a second process runs in a pod, and whether the pod's limits allow one.
+"""Decides whether a second process runs in a pod, and what the pod shows against one.
 
-A start without enough memory or CPU would harm the process that serves.
+A start without enough memory or CPU would harm the process that serves. And an app may have one
+identity for each pod, which two processes would share.
 """
+
+from collections.abc import Iterator
 
 from hotupgrade_api.agent_messages import AgentStatus
 from hotupgrade_api.handoff import Handoff, HandoffResources
@@ -9,12 +12,25 @@ from hotupgrade_api.launcher_status import LauncherStatus, ProcessState
 from hotupgrade_api.pod_state import FINAL
 from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.release.model.memory_headroom import live_processes
-from hotupgrade_operator.release.model.observation import PodObservation
+from hotupgrade_operator.release.model.observation import Observation, PodObservation
 from hotupgrade_operator.release.model.wanted import AssessedPod
 
 # A start is cheap below either of these: its CPU time, and how long it takes the whole CPU limit.
 CHEAP_CPU_SECONDS = 2.0
 CHEAP_SECONDS_AT_LIMIT = 3.0
+# A connection to one of these is a sign of such an identity, unlike one to a database, a cache or
+# another HTTP service. The ports are the defaults of the products.
+SERVICES = {
+    "the service registry Consul": (8500, 8501),
+    "the service registry Eureka": (8761,),
+    "the service registry Nacos": (8848, 9848),
+    "the coordination service etcd": (2379,),
+    "the coordination service ZooKeeper": (2181, 2281),
+    "an MQTT broker": (1883, 8883),
+    "the broker ActiveMQ": (61616, 61617),  # with TLS, as in Amazon MQ
+}
+BY_PORT = {port: name for name, ports in SERVICES.items() for port in ports}
+KUBERNETES = "the Kubernetes API"
 
 
 def has_two_processes(pod: PodObservation) -> bool:
@@ -79,3 +95,24 @@ def why_throttled(pod: AssessedPod, handoff: Handoff) -> str:
         f"CPU limit of {cpus:g} and slow the one that serves; remove the limit, raise it above "
         f"{cost / CHEAP_SECONDS_AT_LIMIT:.1f}, or set spec.handoff.overlap to Allow"
     )
+
+
+def identity_sign(seen: Observation) -> str:
+    """Says where the app connects, if that is such a sign. It is kept until the spec is edited."""
+    if not seen.spec.handoff.checks_overlap:
+        return ""
+    found = (sign for pod in seen.pods if pod.launcher for sign in identity_signs(pod.launcher))
+    is_same_spec = seen.memory.observed_generation == seen.generation
+    return next(found, seen.memory.identity_sign if is_same_spec else "")
+
+
+def identity_signs(launcher: LauncherStatus) -> Iterator[str]:
+    for each in live_processes(launcher):
+        yield from (f"port {p}, that of {BY_PORT[p]}" for p in each.connects_to if p in BY_PORT)
+        if each.calls_kubernetes:
+            yield KUBERNETES
+
+
+def keeps_connections(launcher: LauncherStatus | None) -> bool:
+    """Returns whether the app was seen with open connections to other services, such as a pool."""
+    return launcher is not None and any(each.outgoing for each in launcher.generations)

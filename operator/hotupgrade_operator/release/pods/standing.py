@@ -5,7 +5,7 @@ of memory, must not reject a good version. A revision is made for one image, so 
 with another image goes back to its own program.
 """
 
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection
 from enum import Enum
 from functools import cached_property
 
@@ -138,12 +138,10 @@ class Attempt(msgspec.Struct, frozen=True, dict=True):
         return int(tries) + 1 if f"{prefix}.0" == self.command_id() and tries.isdecimal() else 0
 
 
-def find_standings(
-    wanted: Wanted, target: Target, only: Iterable[AssessedPod] | None = None
-) -> Standings:
+def find_standings(wanted: Wanted, target: Target) -> Standings:
     """On the way forward, every pod goes to the same target."""
-    attempt, pods = Attempt(wanted, target), wanted.pods if only is None else only
-    return Standings((pod, _on_way_forward(pod, attempt)) for pod in pods)
+    attempt = Attempt(wanted, target)
+    return Standings((pod, _on_way_forward(pod, attempt)) for pod in wanted.pods)
 
 
 def find_rollback_standings(wanted: Wanted, replaced: Collection[str] = ()) -> Standings:
@@ -285,11 +283,6 @@ def runs_its_image(pod: AssessedPod, image: str) -> bool:
 def has_restart(pod: AssessedPod, revision: str) -> bool:
     """Returns whether the pod's configuration is at least that of the revision's restart."""
     return restart_of(revision) <= max(pod.restart, restart_of(pod.committed_revision))
-
-
-def holds_process(pod: AssessedPod) -> bool:
-    """Returns whether its new process is healthy, and waits for a weight or to be promoted."""
-    return bool(pod.progress and pod.progress.state is PodState.HOLDING)
 
 
 def reported(pod: AssessedPod, standing: Standing) -> Standing:

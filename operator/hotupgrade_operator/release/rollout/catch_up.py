@@ -8,7 +8,7 @@ from hotupgrade_operator.release.delivery.data.data_versions import DataVersions
 from hotupgrade_operator.release.delivery.data.failed_start import resumed
 from hotupgrade_operator.release.delivery.replace.own_rollout import with_failed_revision
 from hotupgrade_operator.release.delivery.replace.rolling_in_steps import unproven
-from hotupgrade_operator.release.model import history
+from hotupgrade_operator.release.model import revisions
 from hotupgrade_operator.release.model.condition import DECIDED
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.revisions import last_accepted, last_rejected
@@ -22,7 +22,7 @@ def caught_up(wanted: Wanted) -> Wanted:
     if not wanted.is_accepted:
         return wanted
     if _rejection_has_ended(wanted):
-        wanted = wanted.remembering(history.without_rejection(wanted.memory))
+        wanted = wanted.remembering(revisions.without_rejection(wanted.memory))
     wanted = wanted.remembering(resumed(wanted))
     wanted = wanted.remembering(_complete_previous_upgrade(wanted))
     if wanted.seen.generation != wanted.memory.accepted_generation:
@@ -40,7 +40,7 @@ def _complete_previous_upgrade(wanted: Wanted) -> Memory:
     if not is_stable(wanted, find_standings(wanted, previous)):
         return memory
     limit = wanted.spec.revision_history_limit
-    return history.became_stable(memory, previous, format_time(wanted.now), limit)
+    return revisions.became_stable(memory, previous, format_time(wanted.now), limit)
 
 
 def _rejection_has_ended(wanted: Wanted) -> bool:

@@ -10,11 +10,10 @@ from hotupgrade_operator.release.delivery.data.data_versions import DataVersions
 from hotupgrade_operator.release.delivery.replace import rolling, rolling_in_steps
 from hotupgrade_operator.release.delivery.replace.missed_injection import find_replacement
 from hotupgrade_operator.release.delivery.replace.rolling import Fallback, Replacement
-from hotupgrade_operator.release.model.history import Rejection
 from hotupgrade_operator.release.model.metric_results import is_paused
 from hotupgrade_operator.release.model.observation import PodHealth
 from hotupgrade_operator.release.model.resolution import PullingInNewPod
-from hotupgrade_operator.release.model.revisions import REJECTED, Target, entry, stable
+from hotupgrade_operator.release.model.revisions import REJECTED, Rejection, Target, entry, stable
 from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.pods.standing import (
     Standings,

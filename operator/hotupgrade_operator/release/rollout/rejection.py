@@ -11,9 +11,8 @@ from hotupgrade_operator.release.delivery.data import failed_start
 from hotupgrade_operator.release.delivery.hot import side_by_side, whole_image
 from hotupgrade_operator.release.delivery.replace.rolling import token_of
 from hotupgrade_operator.release.model.condition import Reason
-from hotupgrade_operator.release.model.history import Rejection
 from hotupgrade_operator.release.model.metric_results import result_of_upgrade
-from hotupgrade_operator.release.model.revisions import Target
+from hotupgrade_operator.release.model.revisions import Rejection, Target
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.pods.stability import none_is_ready, turned_unready
 from hotupgrade_operator.release.pods.standing import (

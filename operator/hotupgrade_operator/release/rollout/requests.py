@@ -12,7 +12,7 @@ from hotupgrade_api.request import Request, Verb, parse
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.kube.timestamps import EPOCH, format_time
 from hotupgrade_operator.release.delivery.data.data_versions import DataVersions
-from hotupgrade_operator.release.model import history, metric_results, revisions
+from hotupgrade_operator.release.model import metric_results, revisions
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.resolution import Resolved
 from hotupgrade_operator.release.model.revisions import Target
@@ -141,7 +141,7 @@ def _retry(wanted: Wanted) -> Wanted:
     # A followed image that a user rolled out in spite of its rejection is no longer the target.
     if not memory.rejected_revision or memory.rejected_generation != wanted.generation:
         raise CannotDo(f"cannot retry: version {_name(wanted, wanted.target)} was not rolled back")
-    return wanted.remembering(replace(history.without_rejection(memory), update_revision=""))
+    return wanted.remembering(replace(revisions.without_rejection(memory), update_revision=""))
 
 
 def _undo(wanted: Wanted) -> Wanted:
@@ -178,7 +178,9 @@ def _undo_to(wanted: Wanted, name: str) -> Wanted:
     if not wanted.is_rejected:
         memory = _undone(wanted, target).memory
     limit = wanted.spec.revision_history_limit
-    return wanted.remembering(history.became_stable(memory, target, format_time(wanted.now), limit))
+    return wanted.remembering(
+        revisions.became_stable(memory, target, format_time(wanted.now), limit)
+    )
 
 
 def _undone(wanted: Wanted, back_to: Target) -> Wanted:
@@ -187,8 +189,8 @@ def _undone(wanted: Wanted, back_to: Target) -> Wanted:
 
 
 def _reject(wanted: Wanted, reason: Reason, message: str) -> Wanted:
-    why = history.Rejection(wanted.target.revision, "", reason, message)
-    memory = history.rejected(wanted.memory, why, wanted.generation, format_time(wanted.now))
+    why = revisions.Rejection(wanted.target.revision, "", reason, message)
+    memory = revisions.rejected(wanted.memory, why, wanted.generation, format_time(wanted.now))
     return wanted.remembering(memory)
 
 

@@ -26,7 +26,7 @@ from hotupgrade_operator.objects.records.data_version import DataVersion
 from hotupgrade_operator.objects.records.hold import HoldState
 from hotupgrade_operator.release.delivery.data.data_versions import DataVersions
 from hotupgrade_operator.release.delivery.data.named_version import may_apply
-from hotupgrade_operator.release.model import history
+from hotupgrade_operator.release.model import revisions
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.image_source import follows_workload, name_with_digest
 from hotupgrade_operator.release.model.memory import Memory
@@ -113,9 +113,9 @@ def _with_rejection(wanted: Wanted) -> Wanted:
         return wanted
     earlier = wanted.seen.workload.hold.failure.partition(": ")[2].removeprefix(BEFORE_RESTORE)
     time = format_time(wanted.now)
-    memory = history.tried(memory, target, time, wanted.spec.revision_history_limit)
-    why = history.Rejection(target.revision, "", Reason.ABORTED, BEFORE_RESTORE + earlier)
-    return wanted.remembering(history.rejected(memory, why, wanted.generation, time))
+    memory = revisions.tried(memory, target, time, wanted.spec.revision_history_limit)
+    why = revisions.Rejection(target.revision, "", Reason.ABORTED, BEFORE_RESTORE + earlier)
+    return wanted.remembering(revisions.rejected(memory, why, wanted.generation, time))
 
 
 def _with_attempt(wanted: Wanted) -> Wanted:

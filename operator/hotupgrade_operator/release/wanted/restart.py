@@ -30,7 +30,6 @@ from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.template_settings import TemplateSettings
 from hotupgrade_operator.release.model.condition import DECIDED
-from hotupgrade_operator.release.model.history import without_rejection
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.revisions import (
@@ -40,6 +39,7 @@ from hotupgrade_operator.release.model.revisions import (
     stable,
     version_name,
     wanted_revision,
+    without_rejection,
 )
 
 KUBELET_SECONDS = 180.0  # by then every kubelet has updated its volumes; its default is a minute

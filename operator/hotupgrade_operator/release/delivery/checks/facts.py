@@ -20,7 +20,7 @@ from hotupgrade_operator.release.model.causes import NO_CAUSE, Why
 from hotupgrade_operator.release.model.delivery import Way
 from hotupgrade_operator.release.model.image_source import follows_workload
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
-from hotupgrade_operator.release.pods.identity import sign_of
+from hotupgrade_operator.release.pods.second_process import identity_sign
 
 NO_LISTENER = "the app listens nowhere, so a second process would take its work at once"
 
@@ -40,7 +40,7 @@ class Facts:
     refused_image: Why = NO_CAUSE  # why running pods cannot get the image
     unknown_stop_signal: str = ""  # why the old process would not get its own
     alone: str = ""  # why the running pods allow no second process
-    identity_sign: str = ""  # see pods/identity.py
+    identity_sign: str = ""  # see pods/second_process.py
     misread_overlap: str = ""  # which autoscaler would add pods because of a second process
     admission: Admission = NOT_ASKED  # what other webhooks do to a pod
     edit: TemplateEdit = NO_EDIT  # what keeps the changed template from running pods
@@ -106,7 +106,7 @@ class Facts:
             refused_image=refused_image,
             unknown_stop_signal=unknown_stop_signal,
             alone=_why_alone(spec, seen.pods, begun),
-            identity_sign=sign_of(seen),
+            identity_sign=identity_sign(seen),
             misread_overlap=seen.misread_overlap,
             admission=seen.admission,
             edit=seen.edit,

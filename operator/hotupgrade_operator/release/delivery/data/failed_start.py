@@ -33,10 +33,9 @@ from hotupgrade_operator.release.delivery.data.data_versions import DataVersions
 from hotupgrade_operator.release.delivery.replace.wrong_image import restored_in_hold
 from hotupgrade_operator.release.model.actions import ReplacePods
 from hotupgrade_operator.release.model.condition import DECIDED
-from hotupgrade_operator.release.model.history import without_rejection
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import PodObservation
-from hotupgrade_operator.release.model.revisions import last_rejected
+from hotupgrade_operator.release.model.revisions import last_rejected, without_rejection
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
 from hotupgrade_operator.release.pods.budget import safe_to_delete
 

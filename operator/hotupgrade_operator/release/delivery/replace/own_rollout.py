@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from hotupgrade_api.analysis_status import ErrorsPhase
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.objects.workload import Workload
-from hotupgrade_operator.release.model import history
+from hotupgrade_operator.release.model import revisions
 from hotupgrade_operator.release.model.actions import SettleHold
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.wanted import Wanted
@@ -51,6 +51,6 @@ def with_failed_revision(wanted: Wanted) -> Memory:
     if not (is_new and wanted.is_image_of_hold(target)):
         return memory
     limit = wanted.spec.revision_history_limit
-    memory = history.tried(memory, target, format_time(wanted.now), limit)
+    memory = revisions.tried(memory, target, format_time(wanted.now), limit)
     errors = replace(memory.errors, revision=target.revision)
     return replace(memory, update_revision=target.revision, errors=errors)

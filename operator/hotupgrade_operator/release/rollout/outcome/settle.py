@@ -16,7 +16,7 @@ from hotupgrade_operator.release.delivery.data.failed_start import halted_templa
 from hotupgrade_operator.release.delivery.hot.image_check import has_check_pods
 from hotupgrade_operator.release.delivery.replace import missed_injection, rolling
 from hotupgrade_operator.release.delivery.replace.rolling import BEGUN, Replacement
-from hotupgrade_operator.release.model import history
+from hotupgrade_operator.release.model import revisions
 from hotupgrade_operator.release.model.actions import (
     ReplaceMissed,
     StartRollingUpdate,
@@ -25,7 +25,7 @@ from hotupgrade_operator.release.model.actions import (
 from hotupgrade_operator.release.model.image_source import follows_workload, tag_of
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
-from hotupgrade_operator.release.pods.identity import sign_of
+from hotupgrade_operator.release.pods.second_process import identity_sign
 from hotupgrade_operator.release.pods.standing import IN_FLIGHT, Standing
 from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, MOVES_PODS, Goal
 from hotupgrade_operator.release.rollout.outcome import completion
@@ -83,7 +83,7 @@ def _with_observation(wanted: Wanted, plan: Plan) -> Wanted:
         image_command=wanted.images.image_command,
         image_version=_image_version(wanted),
         inspecting=wanted.images.is_busy or has_check_pods(seen, plan.actions),
-        identity_sign=sign_of(seen),
+        identity_sign=identity_sign(seen),
         updated_pods=flipped(plan.standings),
         ready_pods=sum(pod.ready for pod in wanted.staying_pods),
         weights=_weights(wanted, plan),
@@ -98,13 +98,13 @@ def _with_verdict(wanted: Wanted, plan: Plan) -> Memory:
     """Records that a version is tried, rejected or stable."""
     memory, time, limit = wanted.memory, format_time(wanted.now), wanted.spec.revision_history_limit
     if plan.rejection is not None:
-        memory = history.rejected(memory, plan.rejection, wanted.generation, time)
+        memory = revisions.rejected(memory, plan.rejection, wanted.generation, time)
     if plan.goal in (Goal.UPGRADE, Goal.WAIT):
         if not plan.waits_for_rollout and memory.stable_revision != plan.target.revision:
-            memory = history.tried(memory, plan.target, time, limit)
-        memory = history.renamed(memory, plan.target)
+            memory = revisions.tried(memory, plan.target, time, limit)
+        memory = revisions.renamed(memory, plan.target)
     if plan.proven is not None:
-        memory = history.became_stable(memory, plan.proven, time, limit)
+        memory = revisions.became_stable(memory, plan.proven, time, limit)
         memory = replace(memory, fallback_revision="")  # new pods boot the stable one
     return named_version.with_reports(wanted.seen, memory)
 

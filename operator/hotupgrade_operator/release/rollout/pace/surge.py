@@ -20,8 +20,8 @@ from hotupgrade_operator.release.model.actions import (
     StartUpgrade,
 )
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
-from hotupgrade_operator.release.pods.identity import keeps_connections
-from hotupgrade_operator.release.pods.standing import IN_FLIGHT, Standing, Standings, holds_process
+from hotupgrade_operator.release.pods.second_process import keeps_connections
+from hotupgrade_operator.release.pods.standing import IN_FLIGHT, Standing, Standings
 from hotupgrade_operator.release.rollout.pace.step_share import flipped, weight_of
 
 SLOW_START_MS = 1000
@@ -110,7 +110,7 @@ def _retire_warm(standings: Standings, commands: list[Action]) -> list[SetWeight
 
 def _is_untried(standings: Standings) -> bool:
     """Returns whether a pod has little room, and none has shown yet that the two processes fit."""
-    if flipped(standings) or any(holds_process(pod) for pod, _ in standings):
+    if flipped(standings) or any(pod.state is PodState.HOLDING for pod in standings.pods):
         return False
     return any(pod.has_thin_room for pod, _ in standings)
 
@@ -119,7 +119,8 @@ def _limit_returns(surge: int, busy: list[AssessedPod], commands: list[Action]) 
     """After its promotion, an app starts once more to leave its twin. Warm pods come first."""
     promoted = [each.pod for each in commands if isinstance(each, Promote) and each.pod.twin]
     promoted.sort(key=lambda pod: bool(pod.progress and pod.progress.retired))
-    places = max(0, surge - sum(not (holds_process(pod) or pod.in_probation) for pod in busy))
+    moving = sum(pod.state is not PodState.HOLDING and not pod.in_probation for pod in busy)
+    places = max(0, surge - moving)
     waiting = {pod.name for pod in promoted[places:]}
     return [
         each for each in commands if not (isinstance(each, Promote) and each.pod.name in waiting)

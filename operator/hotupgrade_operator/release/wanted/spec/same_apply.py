@@ -15,7 +15,7 @@ from hotupgrade_api.revision import program_of
 from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.release.delivery.checks.table import is_gated
-from hotupgrade_operator.release.model import history
+from hotupgrade_operator.release.model import revisions
 from hotupgrade_operator.release.model.condition import DECIDED
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import Observation
@@ -71,7 +71,7 @@ def without_early_rejection(seen: Observation, memory: Memory, now: datetime) ->
     if not (known and _rolls_out_edit(seen)) or known.reason in DECIDED or memory.touched.revision:
         return memory
     is_early = seconds_since(known.time, now) <= FAILED_EARLY_SECONDS
-    return history.without_rejection(memory) if is_early else memory
+    return revisions.without_rejection(memory) if is_early else memory
 
 
 def find_edit(seen: Observation, spec: HotUpgradeSpec, memory: Memory, now: datetime) -> Edit:

@@ -3,7 +3,7 @@
 import msgspec
 
 from hotupgrade_api.revision import revision_of
-from hotupgrade_operator.release.model.history import MAX_BYTES
+from hotupgrade_operator.release.model.revisions import MAX_BYTES
 from hotupgrade_operator.release.wanted.validation import MAX_ARTIFACT_BYTES
 from tests.worlds.world import GOOD, spec, world
 

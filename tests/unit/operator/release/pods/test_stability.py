@@ -10,7 +10,7 @@ from hotupgrade_api.revision import revision_of
 from hotupgrade_api.strategy import Step, Strategy
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.pods.stability import is_stable
-from hotupgrade_operator.release.pods.standing import Standing
+from hotupgrade_operator.release.pods.standing import Standing, Standings
 from tests.worlds.world import GOOD, World, pod, world
 
 BEGUN = HotUpgradeStatus(upgrade_started_at="2026-01-01T00:00:00Z")
@@ -37,7 +37,7 @@ DONE, ON_ITS_WAY = Standing.DONE, Standing.RUNNING
 def test_revision_is_stable_if_every_old_pod_and_most_pods_run_it(
     pods: list[tuple[str, Standing]], proven: bool
 ) -> None:
-    found = tuple(
+    found = Standings(
         (msgspec.structs.replace(pod("web"), created=created), where) for created, where in pods
     )
     wanted = world(None).wanted.remembering(Memory.of(BEGUN))
