@@ -159,8 +159,8 @@ def _as_chosen(spec: HotUpgradeSpec, images: ImageView) -> HotUpgradeSpec:
 def _rolls_out_image(seen: Observation, *, is_left: bool) -> bool:
     """Returns whether some pods do not have the template's image yet. With `is_left`, a followed
     image is left to the workload."""
-    agents = (pod.agent for pod in seen.pods if pod.agent and pod.base_image)
-    old = [agent for agent in agents if seen.workload.lacks_image(agent.base.image)]
+    images = set(filter(seen.workload.lacks_image, {pod.base_image for pod in seen.pods} - {""}))
+    old = [pod.agent for pod in seen.pods if pod.agent and pod.agent.base.image in images]
     # With a partition or OnDelete, a user replaces the pods. Until then they keep what came hot:
     # the program of their own image is an older version.
     stays_hot = is_left and any(program_of(agent.revision) != IMAGE_REVISION for agent in old)
@@ -175,8 +175,8 @@ def _for_new_pods(seen: Observation, memory: Memory, rolls: bool, now: datetime)
         return memory
     # With a fallback revision, the rollout is the one that the operator started.
     is_one_apply = same_apply.has_just_begun(memory, now) and not memory.fallback_revision and rolls
-    known, base = entry(memory, memory.update_revision), current_base(seen)
-    has_other_image = known and known.artifact and base and base.is_other_image(known.base)
-    if is_one_apply or (has_other_image and seen.generation != memory.accepted_generation):
+    is_edited = seen.generation != memory.accepted_generation
+    known, base = entry(memory, memory.update_revision), current_base(seen) if is_edited else None
+    if is_one_apply or (known and known.artifact and base and base.is_other_image(known.base)):
         return msgspec.structs.replace(memory, update_revision="")
     return memory
