@@ -206,7 +206,7 @@ class Wanted:
 
     def with_memory(self, **changes: object) -> Self:
         """Does the same with these fields of the memory."""
-        return self.remembering(msgspec.structs.replace(self.memory, **changes))
+        return replace(self, memory=msgspec.structs.replace(self.memory, **changes))
 
     def known(self, revision: str) -> Target:
         """Returns the target with this revision, from the spec or else from the history."""
