@@ -204,6 +204,8 @@ class RememberedStatus(Wire, frozen=True, kw_only=True):
     """The digest of the last pod template that was seen to roll out or to come hot."""
     identity_sign: str = ""
     """With overlap Auto: where the app was seen to connect, if that forbids a second process."""
+    expects_rolling: bool = False
+    """Whether the workload or its pods show an obstacle, so that the next release will roll."""
     injection: InjectionStatus = InjectionStatus()
     sources: list[SourceStatus] = []
     """The sources that are in doubt: that of the spec, if its digest is known under another URL or

@@ -37,6 +37,7 @@ class AddsOverlap(Releases):
         delivery = status_of(self.site)["delivery"]
         assert (delivery["way"], delivery["cause"]) == ("Rolling", "overlap-missing")
         assert "`overlap: Auto`" in delivery["message"]
+        assert status_of(self.site)["expectsRolling"]
         assert not self.keeps_pods()
         assert status_of(self.site)["upgrades"][-1]["cause"] == "overlap-missing"
         self.answer("Auto")
@@ -47,6 +48,7 @@ class LacksOverlap(Releases):
     def release_all(self):
         self.answer(None)
         assert status_of(self.site)["delivery"]["way"] == "StopFirst"
+        assert not status_of(self.site).get("expectsRolling")
         (pod,) = self.site.list("pod")
         assert [each["name"] for each in pod["spec"]["containers"]] == [NAME, f"{NAME}-twin"]
         assert self.keeps_pods()

@@ -1522,6 +1522,9 @@ spec:
               identitySign:
                 type: string
                 description: 'With overlap Auto: where the app was seen to connect, if that forbids a second process.'
+              expectsRolling:
+                type: boolean
+                description: Whether the workload or its pods show an obstacle, so that the next release will roll.
               injection:
                 description: With `refused`, `cannotStart` or `misled`, new pods get neither launcher nor agent.
                 type: object

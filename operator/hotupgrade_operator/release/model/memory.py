@@ -11,12 +11,7 @@ from typing import Any, Self
 
 from msgspec.structs import replace
 
-from hotupgrade_api.resource_status import (
-    DeliveryWay,
-    HotUpgradeStatus,
-    PreflightLevel,
-    RememberedStatus,
-)
+from hotupgrade_api.resource_status import HotUpgradeStatus, PreflightLevel, RememberedStatus
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.upgrade_record import Method, Result, UpgradeRecord
 from hotupgrade_operator.release.model.causes import Why
@@ -46,9 +41,7 @@ class Memory(RememberedStatus, frozen=True, kw_only=True):
     # From the conditions and the preflight checks.
     image_unavailable_since: str
     forbids_overlap: bool
-    # From status.delivery and status.workloadGeneration.
-    expects_rolling: bool
-    last_workload_generation: int
+    last_workload_generation: int  # status.workloadGeneration
 
     @classmethod
     def of(cls, status: HotUpgradeStatus) -> Self:
@@ -83,7 +76,6 @@ class Memory(RememberedStatus, frozen=True, kw_only=True):
                 for each in status.preflight
                 if each.field != OVERLAP_FIELD  # only the answer is missing
             ),
-            expects_rolling=status.delivery.way == DeliveryWay.ROLLING,
             last_workload_generation=status.workload_generation,
         )
 

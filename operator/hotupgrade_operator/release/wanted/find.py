@@ -97,6 +97,7 @@ def _find(seen: Observation, now: datetime, unchecked: Resolution | None = None)
     of_next = forecast(seen, spec, scope, *of_image) if scope and not followed else decided
     # 5. The pods. Those without a launcher may stay if the next image replaces them anyway.
     all_roll = spec.strategy.may_roll and any(each.check for each in of_next.obstacles)
+    memory = msgspec.structs.replace(memory, expects_rolling=all_roll)
     has_rolled = memory.fallback_revision or missed_injection.may_stay(seen, memory.rollout)
     stay = bool(scope and (all_roll or has_rolled))
     assessed = pods.assess(seen, release, _as_chosen(spec, images), decided, now, missed_stay=stay)

@@ -249,11 +249,11 @@ async def test_undo_deletes_the_pods_that_crash_with_the_failed_version(case, de
         assert [name for name in STATES if not asked.server.get("pods", "default", name)] == deleted
 
 
-@pytest.mark.parametrize(("way", "is_held"), [("Rolling", False), ("StopFirst", True)])
-async def test_without_overlap_the_status_tells_whether_the_app_stops_first(way, is_held):
+@pytest.mark.parametrize(("rolls", "is_held"), [(True, False), (False, True)])
+async def test_without_overlap_the_status_tells_whether_the_app_stops_first(rolls, is_held):
     async with webhook() as asked:
         await put_hot_upgrade(asked.server, artifact=FOLLOWS, command=["web"])
         stored = asked.server.get("hotupgrades", "default", "web")
-        stored["status"]["delivery"] = {"way": way}
+        stored["status"] |= {"expectsRolling": rolls, "delivery": {"way": "Rolling"}}
         await asked.server.put(kind_of("hotupgrades"), "default", stored)
         assert await holds(asked, deployment("web:1"), deployment("web:2")) == is_held
