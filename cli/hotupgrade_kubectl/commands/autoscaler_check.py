@@ -1,12 +1,9 @@
 """What `enable` and `disable` say about autoscalers that measure the added containers."""
 
-from contextlib import suppress
-
-import msgspec
-
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.spec import HotUpgradeSpec, WorkloadRef
 from hotupgrade_kubectl.client.api_request import CannotReach, NotFound, dry_run
+from hotupgrade_kubectl.client.autoscalers import resource_autoscalers
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_operator.for_plugin import features
 from hotupgrade_operator.for_plugin.objects import Object, kind_named, resources
@@ -23,7 +20,8 @@ async def check(
     ref = spec.workload_ref
     if kind_named(ref.kind).is_per_node:  # it cannot be scaled
         return [], False
-    found, lines = await _autoscalers(cluster, ref)
+    found, unknown = await resource_autoscalers(cluster, ref)
+    lines = [f"Warn: {unknown}. {UNCHECKED}"] * bool(unknown)
     if not found:
         return lines, False
     ranges, admitted = await _limit_ranges(cluster), await _admitted(cluster, name, spec, workload)
@@ -36,42 +34,11 @@ async def check(
 async def restorations(cluster: Cluster, ref: WorkloadRef) -> list[str]:
     """Lines for people about targets that were adjusted for the added containers."""
     lines = []
-    for each in (await _autoscalers(cluster, ref))[0]:
+    for each in (await resource_autoscalers(cluster, ref))[0]:
         if command := each.restoring_command():
             what = f"{each.kind} {each.name} has a target for pods with the agent"
             lines += [f"Warn: {what}. Afterwards, set the former one again:", f"    {command}"]
     return lines
-
-
-async def _autoscalers(
-    cluster: Cluster, ref: WorkloadRef
-) -> tuple[list[features.ResourceAutoscaler], list[str]]:
-    """Those of the workload that measure CPU or memory, and a warning if some are unknown."""
-    horizontal, scaled = list[features.StoredAutoscaler](), list[features.StoredAutoscaler]()
-    lines = list[str]()
-    try:
-        horizontal = await _stored(cluster, features.StoredHorizontal, ref)
-    except CannotReach as error:
-        lines = [f"Warn: {error}. {UNCHECKED}"]
-    try:
-        scaled = await _stored(cluster, features.StoredScaledObject, ref)
-    except CannotReach as error:
-        # Few roles name this kind, and the API server refuses it also where KEDA is not installed.
-        if any(each.metadata.is_of_keda for each in horizontal):
-            lines = [f"Warn: {error}. {UNCHECKED}"]
-    return [found for each in (*horizontal, *scaled) if (found := each.read())], lines
-
-
-async def _stored(
-    cluster: Cluster, kind: type[features.StoredAutoscaler], ref: WorkloadRef
-) -> list[features.StoredAutoscaler]:
-    """Those that scale the workload. Raises CannotReach."""
-    found = []
-    with suppress(NotFound):  # KEDA is not installed
-        for each in await cluster.objects(kind.resource, everywhere=False):
-            with suppress(msgspec.ValidationError):  # the operator ignores such an object, too
-                found.append(msgspec.convert(each, kind))
-    return [each for each in found if each.spec.scale_target_ref.is_workload(ref)]
 
 
 async def _admitted(

@@ -9,33 +9,39 @@ import msgspec
 from kubernetes.aio import client
 
 from hotupgrade_api.json_input import decode
+from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_api.resource_status import (
-    DeliveryWay,
-    HotUpgradeStatus,
     PreflightFinding,
     PreflightLevel,
 )
 from hotupgrade_api.spec import HotUpgradeSpec, WrittenSpec
 from hotupgrade_kubectl.client.api_request import CannotReach, NotFound
+from hotupgrade_kubectl.client.autoscalers import resource_autoscalers
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.command_failed import CommandFailed
 from hotupgrade_kubectl.lint.document import Document, Index
 from hotupgrade_kubectl.lint.pods import workload_of
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
+from hotupgrade_kubectl.preflight import former_release
 from hotupgrade_kubectl.preflight.findings import not_checked, of_manifest
 from hotupgrade_operator.for_plugin.manifests import (
     NO_STATUS,
-    OVERLAP_FIELD,
-    SCOPE_FIELD,
-    preflight_of_template,
     with_defaults,
 )
-from hotupgrade_operator.for_plugin.objects import Resource, Workload, is_custom, without_nulls
+from hotupgrade_operator.for_plugin.objects import (
+    Resource,
+    Template,
+    Workload,
+    is_custom,
+    resources,
+    without_nulls,
+)
 from hotupgrade_operator.for_plugin.routes import route_findings
 from hotupgrade_operator.for_plugin.statuses import Memory, PreflightCheck
 
 T = TypeVar("T")
 STATUS = "Status"  # the name of a check
+NO_FILES = Index(())
 
 
 @dataclass(frozen=True)
@@ -59,28 +65,38 @@ async def of_all(api: client.ApiClient, namespace: str, everywhere: bool) -> lis
     results = []
     for found in await Cluster(api, namespace).hot_upgrades(everywhere):
         cluster = Cluster(api, found.metadata.namespace)
-        findings = await _missing_fields(cluster, found)
-        if why := not_checked(found):
-            findings.append(
-                PreflightFinding(check=STATUS, level=PreflightLevel.WARN.value, message=why)
-            )
-        else:
-            findings += [e for e in found.status.preflight if e.level != PreflightLevel.PASSED]
-        results.append(Preflight(f"{cluster.namespace}/{found.name}", findings))
+        why = not_checked(found)
+        findings = [_unchecked(STATUS, why)] if why else [*found.status.preflight]
+        if former_release.is_of_former_release(found):
+            reported = set(map(_subject, findings))
+            findings += [e for e in await _foreseen(cluster, found) if _subject(e) not in reported]
+        left = [each for each in findings if each.level != PreflightLevel.PASSED]
+        results.append(Preflight(f"{cluster.namespace}/{found.name}", left))
     return results
 
 
-async def _missing_fields(cluster: Cluster, found: HotUpgrade) -> list[PreflightFinding]:
-    """Finds `overlap` and `scope` where the operator has not applied the present defaults yet. So
-    users can add them before they upgrade hotupgrade."""
-    status, written = found.status, found.spec
-    if status.defaults.since and not not_checked(found):
-        return []
+async def _foreseen(cluster: Cluster, found: HotUpgrade) -> list[PreflightFinding]:
+    written = found.spec
     workload = await cluster.with_claims(await _of_cluster(cluster, written), written.container)
-    of_app = Memory.of(HotUpgradeStatus(image=status.image, image_configs=status.image_configs))
-    spec = with_defaults(written, workload, of_app, whole_images=False)
-    fields = [SCOPE_FIELD, *[OVERLAP_FIELD] * (status.delivery.way != DeliveryWay.STOP_FIRST)]
-    return [each for each in preflight_of_template(spec, workload) if each.field in fields]
+    autoscalers, unknown = await resource_autoscalers(cluster, written.workload_ref)
+    findings = [_unchecked(PreflightCheck.AUTOSCALERS, unknown)] * bool(unknown)
+    try:
+        pods = await cluster.selected(resources.PODS, f"{LABEL_NAME}={found.name}", Template)
+        workload = former_release.with_gates(workload, pods)
+    except CannotReach as error:
+        findings.append(_unchecked(PreflightCheck.POD_START, str(error)))
+    spec = former_release.next_spec(found, workload)
+    findings += former_release.findings(found.status, spec, workload, autoscalers)
+    return findings + await _of_route(_RouteObjects(cluster), found.name, spec, workload)
+
+
+def _subject(finding: PreflightFinding) -> tuple[str, str, str, str]:
+    """Two releases may have other words for the same finding."""
+    return finding.check, finding.level, finding.field, finding.pod
+
+
+def _unchecked(check: str, why: str) -> PreflightFinding:
+    return PreflightFinding(check=check, level=PreflightLevel.WARN.value, message=why)
 
 
 async def by_manifest(
@@ -104,8 +120,9 @@ async def by_manifest(
     status = applied.status if applied else NO_STATUS
     spec = with_defaults(written, workload, Memory.of(status), whole_images=True)
     findings = of_manifest(spec, workload, pods, applied)
-    if workload.found and all(finding.check != PreflightCheck.ROUTES for finding in findings):
-        findings += await _of_route(cluster, hot_upgrade, spec, workload, rest)
+    if all(finding.check != PreflightCheck.ROUTES for finding in findings):
+        objects = _RouteObjects(cluster, rest, hot_upgrade.namespace)
+        findings += await _of_route(objects, hot_upgrade.name, spec, workload)
     return Preflight(f"{namespace}/{hot_upgrade.name}", findings)
 
 
@@ -132,8 +149,8 @@ class _RouteObjects:
     HotUpgrade's manifest."""
 
     cluster: Cluster
-    files: Index
-    written_namespace: str
+    files: Index = NO_FILES
+    written_namespace: str = ""
 
     @property
     def namespace(self) -> str:
@@ -161,15 +178,13 @@ class _RouteObjects:
 
 
 async def _of_route(
-    cluster: Cluster, hot_upgrade: Document, spec: HotUpgradeSpec, workload: Workload, rest: Index
+    objects: _RouteObjects, name: str, spec: HotUpgradeSpec, workload: Workload
 ) -> list[PreflightFinding]:
     """Whether the route could be steered, by the operator's own rules. Empty without a route."""
-    if spec.traffic_routing is None:
+    if spec.traffic_routing is None or not workload.found:
         return []
-    objects = _RouteObjects(cluster, rest, hot_upgrade.namespace)
     try:
-        pods = list((await cluster.pod_labels(hot_upgrade.name)).values())
-        return await route_findings(spec, hot_upgrade.name, workload, pods, objects)
+        pods = list((await objects.cluster.pod_labels(name)).values())
+        return await route_findings(spec, name, workload, pods, objects)
     except CannotReach as error:
-        level = PreflightLevel.WARN.value
-        return [PreflightFinding(check=PreflightCheck.ROUTES, level=level, message=str(error))]
+        return [_unchecked(PreflightCheck.ROUTES, str(error))]

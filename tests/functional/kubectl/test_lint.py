@@ -47,50 +47,6 @@ async def test_preflight_by_name_shows_the_operators_findings(operated: Plugin) 
     assert "Block: PodsCapable: web-a" in (await operated.run("status", "web")).output
 
 
-async def test_without_a_name_it_lists_those_that_need_the_answer_about_overlap(
-    plugin: Plugin,
-) -> None:
-    """No operator of this release has seen them."""
-    template = {"spec": {"containers": [{"name": "web"}]}}
-    shapes = {
-        "api": ({}, {}),
-        "db": ({"strategy": {"type": "Recreate"}}, {}),
-        "worker": ({}, {"delivery": {"way": "StopFirst"}}),
-    }
-    for name, (more, status) in shapes.items():
-        meta, ref = {"name": name}, {**SPEC["workloadRef"], "name": name}
-        workload = {"metadata": meta, "spec": {"template": template, **more}}
-        await plugin.server.put(kind_of("deployments"), "other", workload)
-        stored = {"metadata": meta, "spec": {"workloadRef": ref}, "status": status}
-        await plugin.server.put(kind_of("hotupgrades"), "other", stored)
-    found = await plugin.run("lint", "--cluster", "-A")
-    (blocked,) = (line for line in found.output.splitlines() if "Block" in line)
-    assert blocked.startswith("other/api: Block: Overlap: spec.handoff.overlap: is not set")
-    assert "`overlap: Auto`" in blocked
-    assert (found.code, found.output.splitlines()[-1]) == (1, "HotUpgrades: 4 checked, 1 blocked")
-    assert (await plugin.run("lint", "--cluster")).code == 0
-
-
-async def test_without_a_name_it_lists_folders_without_a_scope(plugin: Plugin) -> None:
-    shapes = {
-        "scripts": ("node", {}, {}),
-        "assets": ("/server", {}, {"image": {"differences": 2}}),
-        "program": ("/server", {}, {"image": {"differences": 1}}),
-        "written": ("node", {"scope": "Path"}, {}),
-    }
-    for name, (program, oci, status) in shapes.items():
-        meta, ref = {"name": name}, {**SPEC["workloadRef"], "name": name}
-        template = {"spec": {"containers": [{"name": "web", "command": [program]}]}}
-        workload = {"metadata": meta, "spec": {"template": template}}
-        await plugin.server.put(kind_of("deployments"), "other", workload)
-        spec = {"workloadRef": ref, "artifact": {"source": {"oci": oci}}}
-        stored = {"metadata": meta, "spec": spec, "status": status}
-        await plugin.server.put(kind_of("hotupgrades"), "other", stored)
-    lines = (await plugin.run("lint", "--cluster", "-A")).output.splitlines()
-    listed = {line.partition(":")[0] for line in lines if ": Warn: Scope: " in line}
-    assert listed == {"other/scripts", "other/assets"}
-
-
 async def test_preflight_by_name_fails_without_an_operator(plugin: Plugin) -> None:
     answer = await plugin.run("lint", "--cluster", "web")
     assert (answer.code, answer.output) == (1, "")

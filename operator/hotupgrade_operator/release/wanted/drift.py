@@ -12,9 +12,8 @@ from msgspec.structs import replace
 from hotupgrade_api.artifact import (
     ARCHIVES,
     Artifact,
-    ArtifactFormat,
-    is_archive_name,
     is_whole_image,
+    seems_packed,
 )
 from hotupgrade_api.handoff import Activation, Handoff, HandoffMode
 from hotupgrade_api.injection_record import InjectionRecord
@@ -92,21 +91,11 @@ def incapable(seen: Observation, pod: PodObservation, spec: HotUpgradeSpec, drif
         text = f"its launcher runs in mode {agent.mode}, spec.handoff.mode is {mode.value}"
         return f"{text}; a new pod runs in that one {RESTART}"
     # Its agent would start the archive itself, and reject a good version.
-    if not agent.takes_program and _is_packed_program(spec.artifact):
+    if not agent.takes_program and spec.artifact and seems_packed(spec.artifact):
         return f"its agent cannot take the program out of an archive; a new pod's can {RESTART}"
     app = seen.workload.app(spec.container)
     why = "" if seen.ends_as_begun else lacks_stand_in(pod.record, spec.artifact, app)
     return why or drift.for_handover
-
-
-def _is_packed_program(artifact: Artifact | None) -> bool:
-    """The operator does not see the file, so it goes by the name."""
-    if artifact is None or artifact.format is not ArtifactFormat.AUTO:
-        return False
-    sources = filter(None, (artifact.source, *(p.source for p in artifact.platforms.values())))
-    names = (s.http.url if s.http else s.s3.key if s.s3 else "" for s in sources)
-    is_packed = any(is_archive_name(name.partition("?")[0]) for name in names)
-    return is_packed and not is_archive_name(artifact.replaces)
 
 
 def lacks_stand_in(record: InjectionRecord, artifact: Artifact | None, app: Container) -> str:

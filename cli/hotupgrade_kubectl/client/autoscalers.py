@@ -1,0 +1,41 @@
+"""Reads the autoscalers of a workload that measure CPU or memory."""
+
+from contextlib import suppress
+
+import msgspec
+
+from hotupgrade_api.spec import WorkloadRef
+from hotupgrade_kubectl.client.api_request import CannotReach, NotFound
+from hotupgrade_kubectl.client.cluster import Cluster
+from hotupgrade_operator.for_plugin import features
+
+
+async def resource_autoscalers(
+    cluster: Cluster, ref: WorkloadRef
+) -> tuple[list[features.ResourceAutoscaler], str]:
+    """Also returns why some are unknown, or an empty text."""
+    horizontal, scaled = list[features.StoredAutoscaler](), list[features.StoredAutoscaler]()
+    unknown = ""
+    try:
+        horizontal = await _stored(cluster, features.StoredHorizontal, ref)
+    except CannotReach as error:
+        unknown = str(error)
+    try:
+        scaled = await _stored(cluster, features.StoredScaledObject, ref)
+    except CannotReach as error:
+        # Few roles name this kind, and the API server refuses it also where KEDA is not installed.
+        if any(each.metadata.is_of_keda for each in horizontal):
+            unknown = str(error)
+    return [found for each in (*horizontal, *scaled) if (found := each.read())], unknown
+
+
+async def _stored(
+    cluster: Cluster, kind: type[features.StoredAutoscaler], ref: WorkloadRef
+) -> list[features.StoredAutoscaler]:
+    """Those that scale the workload. Raises CannotReach."""
+    found = []
+    with suppress(NotFound):  # KEDA is not installed
+        for each in await cluster.objects(kind.resource, everywhere=False):
+            with suppress(msgspec.ValidationError):  # the operator ignores such an object, too
+                found.append(msgspec.convert(each, kind))
+    return [each for each in found if each.spec.scale_target_ref.is_workload(ref)]
