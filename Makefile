@@ -235,9 +235,10 @@ test-jaeger: cluster-build  ## checks traces with a real Jaeger, which it builds
 	$(BIN)/python -m tools.go_tools all-in-one
 	$(BIN)/python -m tests.cluster run -- $(BIN)/pytest tests/e2e/jaeger.py
 
-test-releases: cluster-build  ## upgrades the latest release to this checkout, under load; needs root and git's history
+RELEASE_TESTS := changelog every_state
+test-releases: cluster-build  ## upgrades the latest release to this checkout, under load; needs root and git's history. ONLY=changelog
 	$(BIN)/python -m tests.cluster.images.released
-	$(IN_CLUSTER) -m pytest tests/e2e/releases.py -s --tb=short --no-summary
+	code=0; for test in $(or $(ONLY),$(RELEASE_TESTS)); do $(IN_OWN_CLUSTER) tests/e2e/releases.py -s -k $$test || code=1; done; exit $$code
 
 PUBLISHED := $(CURDIR)/build/published
 test-publish: cluster-build  ## pushes a signed release to a registry on loopback, installs it, and runs the tutorial; needs root

@@ -1,9 +1,10 @@
 """`make test-releases`: what the latest release began goes on after `helm upgrade` to this code.
 
-It needs a cluster of its own, in which no operator is installed.
+Each test needs a cluster of its own, in which no operator is installed.
 """
 
 import json
+import re
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -13,7 +14,7 @@ from pathlib import Path
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
 from tests.cluster.images import archive, catalogue, names, released
 from tests.contract.releases import LATEST
-from tests.e2e import manifests, under_way
+from tests.e2e import ledger, manifests, under_way
 from tests.e2e.leader import leader
 from tests.e2e.ledger import LedgerImages
 from tests.e2e.load import Load
@@ -24,7 +25,7 @@ from tests.e2e.pipeline import PLUGIN
 from tests.e2e.registry import PULL_SECRET, pull_secret
 from tests.e2e.release import NAME, helm, injects
 from tests.e2e.workload import response
-from tests.functional.launcher_process import go_server
+from tests.functional.launcher_process import ROOT, go_server
 from tools.chart import CHART
 
 COMMIT = LATEST.name
@@ -38,17 +39,28 @@ STATES = {
 }
 KEEPS_DATA = {"overlap": "Never", "goBack": "Never"}
 ANSWER = '{"spec": {"handoff": {"overlap": "Auto"}}}'
+OVERLAP, HOSTS = "spec.handoff.overlap", "analysis.prometheus.allowedHosts"
+STEPS = (
+    "lint --cluster -A",
+    "handoff.overlap",
+    HOSTS,
+    "--reset-then-reuse-values",
+    "rollout restart",
+)
+# With these, a rolling update fails no request.
+PRE_STOP, GRACE_SECONDS = {"preStop": {"sleep": {"seconds": 5}}}, 30
 
 
 @dataclass(frozen=True)
 class App:
     """scope: of a followed image. If it is empty, the spec names each version, and the image's own
-    program is v1."""
+    program is v1. sleeps: before it stops."""
 
     state: str
     scope: str = ""
     kind: str = "Deployment"
     has_data: bool = False
+    sleeps: bool = False
 
     @property
     def name(self):
@@ -69,11 +81,12 @@ EVERY = [
 
 
 class Apps:
-    def __init__(self, namespace, registry, artifacts):
-        self.namespace, self.artifacts = namespace, artifacts
+    def __init__(self, namespace, registry, artifacts, every):
+        self.namespace, self.artifacts, self.every = namespace, artifacts, every
+        namespace.apply(pull_secret())
         self.images = {each: registry.push(each, each) for each in ("v2", "v4", "exit")}
         self.images["v1"] = registry.push_server("v1", go_server("v1"))
-        self.replicas = {app: len(STATES[app.state][2]) for app in EVERY}
+        self.replicas = {app: len(STATES[app.state][2]) for app in every}
         self.has_answered = False  # the changelog's question about two copies
 
     def apply(self, app, version):
@@ -95,9 +108,31 @@ class Apps:
             source = {} if app.scope == "Path" else {"scope": app.scope}
             resource["spec"]["artifact"] = {"source": {"oci": source}}
         workload = manifests.deployment(app.name, server, options, app.kind)
-        (container,) = workload["spec"]["template"]["spec"]["containers"]
+        pod = workload["spec"]["template"]["spec"]
+        (container,) = pod["containers"]
+        if app.sleeps:
+            container["lifecycle"], pod["terminationGracePeriodSeconds"] = PRE_STOP, GRACE_SECONDS
         container["readinessProbe"] |= {"periodSeconds": 3, "timeoutSeconds": 10}
         self.namespace.apply(resource, manifests.service(app.name), workload)
+
+    def bring_into_states(self):
+        self.release([app for app in self.every if not app.scope], "v1")
+        self.release(self.every, "v2")
+        for app in self.every:
+            self.apply(app, STATES[app.state][0])
+        self.until_in_states()
+
+    def until_in_states(self):
+        for app in self.every:
+            self.until(app, *STATES[app.state][1:])
+
+    def answer(self, names):
+        self.has_answered = True
+        for name in names:
+            self.patch(name, ANSWER)
+
+    def patch(self, name, text):
+        self.namespace.kubectl("patch", "hotupgrade", name, "--type=merge", f"--patch={text}")
 
     def release(self, apps, version):
         for app in apps:
@@ -140,7 +175,7 @@ class Apps:
         """A whole image restarts containers."""
         return {
             (pod.name, pod.uid) if app.scope == "Image" else pod.identity
-            for app in EVERY
+            for app in self.every
             for pod in self.namespace.pods(app.name)
         }
 
@@ -158,15 +193,32 @@ def deploy_chart(namespace, chart, tag, *options):
     namespace.until(f"only the operator {tag} runs", has_taken_over, SECONDS)
 
 
-def lacking_overlap(namespace):
-    """The names that `lint --cluster` lists for it."""
-    command = (PLUGIN, "lint", "--cluster", "--namespace", namespace.name, "--output=json")
+def linted(*options):
+    """The findings of `lint --cluster`, each with the name of its HotUpgrade."""
+    command = (PLUGIN, "lint", "--cluster", *options, "--output=json")
     found = json.loads(subprocess.run(command, capture_output=True, check=False).stdout)
-    return {
-        name.partition("/")[2]
+    return [
+        (name.partition("/")[2], each)
         for name, findings in found["preflight"].items()
-        if any(each.get("field") == "spec.handoff.overlap" for each in findings)
-    }
+        for each in findings
+    ]
+
+
+def blocked():
+    """The name and the check of each finding that keeps a release from going hot."""
+    return {(name, each["check"]) for name, each in linted("-A") if each["level"] == "Block"}
+
+
+def lacking_overlap(namespace):
+    found = linted("--namespace", namespace.name)
+    return {name for name, each in found if each.get("field") == OVERLAP}
+
+
+def stop_all(loads):
+    """Returns the errors of those that had some, and the versions of each."""
+    reports = {name: load.stop() for name, load in loads.items()}
+    errors = {name: each.errors for name, each in reports.items() if each.failed}
+    return errors, {name: {*each.versions} for name, each in reports.items()}
 
 
 def install(namespace, file):
@@ -192,17 +244,80 @@ def assert_runs_released_programs(namespace, pod):
     namespace.until(f"{pod.name} runs only launchers of {COMMIT}", has_launchers)
 
 
-def test_upgrades_go_on_and_no_pod_is_replaced_unasked(cluster, images, artifacts, tmp_path):
+def test_steps_of_the_changelog_fail_no_request_and_replace_no_pod_unasked(
+    cluster, images, artifacts, tmp_path
+):
+    """A binary, an image and a database are in the middle of an upgrade."""
+    assert [each for each in STEPS if each not in (ROOT / "CHANGELOG.md").read_text()] == []
     namespace = Namespace(cluster, "default")
     install(namespace, tmp_path / "images.tar")
-    namespace.apply(pull_secret())
-    apps = Apps(namespace, images, artifacts)
-    apps.release(NAMED, "v1")
-    apps.release(EVERY, "v2")
-    for app in EVERY:
-        apps.apply(app, STATES[app.state][0])
-    for app in EVERY:
-        apps.until(app, *STATES[app.state][1:])
+    paused = [App("paused", sleeps=True), App("paused", "Path", sleeps=True)]
+    analysed, rejected = App("stable"), App("rejected")
+    apps = Apps(namespace, images, artifacts, [*paused, analysed, rejected])
+    database = under_way.HalfWay(cluster, LedgerImages(images))
+    with namespace.at_end, database.namespace.at_end:
+        apps.bring_into_states()
+        database.begin()
+        # This app gets no release, so nothing is queried, and its own Service can stand in.
+        provider = {"prometheus": {"address": f"http://{analysed.name}.default.svc"}}
+        metrics = [{"name": "up", "query": "up", "success": "result > 0"}]
+        analysis = {"provider": provider, "metrics": metrics}
+        apps.patch(analysed.name, json.dumps({"spec": {"analysis": analysis}}))
+        apps.until_in_states()
+        before = apps.identities()
+        old_pods = [pod for app in apps.every for pod in namespace.pods(app.name)]
+        loads = {app.name: Load(namespace, app.name, rate=5) for app in apps.every}
+        loads[ledger.NAME] = Load(database.namespace, ledger.NAME, rate=5, timeout="60s")
+
+        # Before `helm upgrade`. The edit also tries the rejected version again.
+        assert blocked() == {(app.name, "Overlap") for app in apps.every}
+        (warning,) = (each["message"] for _, each in linted("-A") if HOSTS in each["message"])
+        host = re.match(r"queries (\S+):", warning)[1]
+        apps.answer(lacking_overlap(namespace))
+        apps.until_in_states()
+        assert blocked() == set()
+
+        deploy_chart(
+            namespace, CHART, names.TAG, "--reset-then-reuse-values", f"--set={HOSTS}={{{host}}}"
+        )
+        apps.until_in_states()
+        for app in paused:
+            namespace.request(app.name, "promote")
+        for app in paused:
+            apps.until_all_run(app, "v4")
+        database.finish()
+        assert apps.identities() == before, namespace.diagnostics()
+        for pod in old_pods:
+            assert_runs_released_programs(namespace, pod)
+        for pod in database.kept:
+            assert_runs_released_programs(database.namespace, pod)
+
+        # Pods of 0.4.0. Those of the database have the whole image, and need no stand-in.
+        outdated = {(app.name, "PodsCapable") for app in apps.every}
+        namespace.until("lint names the old pods", lambda: blocked() == outdated, SECONDS)
+        namespace.kubectl("rollout", "restart", *(f"deployment/{app.name}" for app in paused))
+        for app in paused:
+            namespace.kubectl("rollout", "status", app.kind, app.name, f"--timeout={SECONDS}s")
+            apps.until_all_run(app, "v4")
+        left = {(app.name, "PodsCapable") for app in (analysed, rejected)}
+        namespace.until("lint names only the others", lambda: blocked() == left, SECONDS)
+        renewed = apps.identities()
+        assert {name for name, *_ in renewed & before} == {
+            pod.name for app in (analysed, rejected) for pod in namespace.pods(app.name)
+        }
+        apps.release(paused, "v2")
+        assert apps.identities() == renewed
+        errors, versions = stop_all(loads)
+    assert errors == {}
+    assert len(versions.pop(ledger.NAME)) == 2
+    assert versions == {app.name: {*STATES[app.state][2]} for app in apps.every}
+
+
+def test_upgrades_in_every_state_go_on_before_any_edit(cluster, images, artifacts, tmp_path):
+    namespace = Namespace(cluster, "default")
+    install(namespace, tmp_path / "images.tar")
+    apps = Apps(namespace, images, artifacts, EVERY)
+    apps.bring_into_states()
     before = apps.identities()
     old_pods = [pod for app in EVERY for pod in namespace.pods(app.name)]
 
@@ -231,21 +346,17 @@ def test_upgrades_go_on_and_no_pod_is_replaced_unasked(cluster, images, artifact
             namespace.request(app.name, "promote")
         for app in paused:
             apps.until_all_run(app, "v4")
-        # Those have ended as they began. The changelog asks for the field before the next release.
+        # Those have ended as they began. The next release needs the field.
         namespace.until(
             "all are listed", lambda: lacking_overlap(namespace) == unanswered - {orphan.name}
         )
-        apps.has_answered = True
-        for name in unanswered - {orphan.name}:
-            namespace.kubectl("patch", "hotupgrade", name, "--type=merge", f"--patch={ANSWER}")
+        apps.answer(unanswered - {orphan.name})
         namespace.until("none is listed", lambda: not lacking_overlap(namespace))
         apps.release([App("stable", "Image")], "v4")
-        reports = {name: load.stop() for name, load in loads.items()}
-        assert {name: each.errors for name, each in reports.items() if each.failed} == {}
+        errors, served = stop_all(loads)
+        assert errors == {}
         left = [app for app in EVERY if app not in paused and app.scope != "Image"]
-        assert {name: {*each.versions} for name, each in reports.items()} == {
-            app.name: {"v2"} if app in left else {"v2", "v4"} for app in EVERY
-        }
+        assert served == {app.name: {"v2"} if app in left else {"v2", "v4"} for app in EVERY}
         for each in begun:
             each.finish()
             for pod in each.kept:

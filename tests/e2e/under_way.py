@@ -120,6 +120,23 @@ class Halt(UnderWay):
         return stalled is not None and stalled.status == "True"
 
 
+class HalfWay(UnderWay):
+    """One of a database's two pods has stopped first, and a pause follows."""
+
+    def __init__(self, cluster: Cluster, images: LedgerImages) -> None:
+        strategy = {"steps": [{"setPods": 1}, {"pause": {}}]}
+        super().__init__(cluster, images, "database", "StatefulSet 2 database Image", strategy)
+
+    def _begin(self) -> None:
+        self.app.change_containers(image=self.images.get(2))
+        self._until("Paused", V1, V2)
+
+    def _go_on(self) -> Answer:
+        self._until("Paused", V1, V2)
+        self.namespace.request(NAME, "promote")
+        return V2
+
+
 class RollingInSteps(UnderWay):
     """A new variable comes with the image, so the first step has replaced one of two pods."""
 
