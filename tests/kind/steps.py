@@ -159,7 +159,7 @@ def test_tutorial_for_a_web_app(default):
     follow(WEB, until="Deploy a new version")
     default.until("v1 is stable", lambda: default.status("web").stable_images, WAIT_SECONDS)
     until_pods(default, 2)
-    before = [pod.identity for pod in default.pods("web")]
+    before = uids(default, "web")  # scope Image restarts their containers
 
     def is_in_window():
         status = default.status("web")
@@ -172,7 +172,7 @@ def test_tutorial_for_a_web_app(default):
     follow(WEB, "Roll back", until="Clean up")
     user("kubectl hotupgrade status web --wait")
     assert greetings(default) == ["Hello from v1"] * 2
-    assert [pod.identity for pod in default.pods("web")] == before
+    assert uids(default, "web") == before
     follow(WEB, "Clean up")
     until_pods(default, 0)
 
@@ -202,7 +202,7 @@ def test_uninstall_leaves_a_plain_app(default):
     assert [pod.containers for pod in default.pods("web")] == [("web",)] * 2
     assert greetings(default) == ["Hello from v1"] * 2
     kinds = "namespaces,crds,clusterroles,clusterrolebindings,mutatingwebhookconfigurations"
-    kinds += ",validatingwebhookconfigurations,validatingadmissionpolicies"
+    kinds += ",validatingwebhookconfigurations,validatingadmissionpolicies,priorityclasses"
     assert NAME not in default.kubectl("get", kinds, "--output=name")
     default.kubectl("delete", "deployment/web", "service/web")
 
