@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 MOST_TOKEN_CHARACTERS = 64
+MOST_CHARACTERS = 200  # that status.handledRequest keeps of an annotation
 
 
 class Verb(StrEnum):

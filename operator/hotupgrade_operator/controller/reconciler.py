@@ -26,9 +26,7 @@ from hotupgrade_operator.objects.kube.resource import ObjectKey
 from hotupgrade_operator.release.delivery.replace.missed_injection import replaceable
 from hotupgrade_operator.release.model.condition import ConditionType
 from hotupgrade_operator.release.model.observation import Observation
-from hotupgrade_operator.release.model.revisions import stable
 from hotupgrade_operator.release.model.wanted import Wanted
-from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.outcome.settle import settle
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.status.describe import describe, is_second, second_status
@@ -105,8 +103,7 @@ class Reconciler:
         """Reports a workload's second HotUpgrade, and undoes what it changed as the first."""
         status = second_status(seen, now)
         if status != seen.status:
-            plan = Plan(Goal.KEEP, stable(status), seen.memory)
-            await self._write(seen, plan, status, version, now)
+            await self._write(seen, status, version, now)
         states = tuple(ConditionState(c.type, c.status, c.reason) for c in status.conditions)
         metrics.HOT_UPGRADES.put(*seen.key, HotUpgradeMetrics(status.phase, states))
         self._idle.reset(seen.key)
@@ -140,7 +137,7 @@ class Reconciler:
             return CHANGING_SECONDS
         # 4. Write the status.
         if status != observed.status:  # `wanted.seen` also has what a lost status knew
-            await self._write(wanted.seen, plan, status, version, now)
+            await self._write(wanted.seen, status, version, now)
         self._reporter.written(wanted, status)
         _update_metrics(wanted, plan, status)
         # 5. Act.
@@ -199,12 +196,12 @@ class Reconciler:
         return wanted
 
     async def _write(
-        self, seen: Observation, plan: Plan, status: HotUpgradeStatus, version: str, now: datetime
+        self, seen: Observation, status: HotUpgradeStatus, version: str, now: datetime
     ) -> None:
         """Events come first: if the operator is killed in between, the next one writes the same
         ones, which have the same names. The status comes before the actions: a kill must not lose a
         rejection."""
-        await self._reporter.record_events(seen, plan, status, now)
+        await self._reporter.record_events(seen, status, now)
         await self._cluster.hot_upgrades.write_status(seen.key, version, status)
 
 

@@ -14,7 +14,8 @@ from hotupgrade_operator.features.routes.observed_route import NO_TRAFFIC, Traff
 from hotupgrade_operator.features.routes.weights import with_route_patches
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.pods.standing import find_standings
-from hotupgrade_operator.release.rollout import plan
+from hotupgrade_operator.release.rollout import plan, requests
+from hotupgrade_operator.release.rollout.catch_up import caught_up
 
 
 @dataclass(frozen=True)
@@ -31,8 +32,8 @@ NO_VIEWS = Views()
 
 
 def make_plan(wanted: Wanted, views: Views = NO_VIEWS) -> plan.Plan:
-    wanted, request = plan.begin(wanted)
+    wanted = requests.handle(caught_up(wanted))
     standings = find_standings(wanted, wanted.target)
     wanted = wanted.remembering(record(wanted, standings, views.measurements, wanted.now))
     wanted = wanted.remembering(request_plan.record(wanted, views.errors))
-    return with_route_patches(wanted, views.routes, plan.make(wanted, request, standings))
+    return with_route_patches(wanted, views.routes, plan.make(wanted, standings))

@@ -4,7 +4,7 @@ from datetime import datetime
 
 import msgspec
 
-from hotupgrade_api.request import Request, Verb
+from hotupgrade_api.request import MOST_CHARACTERS, Request, Verb
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.spec import WrittenSpec
 from hotupgrade_operator.objects.kube.resource import ObjectKey
@@ -21,7 +21,7 @@ from hotupgrade_operator.release.model.observation import UNREAD, Observation
 from hotupgrade_operator.release.model.resolution import Invalid, Resolved
 from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.rollout.pace import stable_versions
-from hotupgrade_operator.release.rollout.requests import MOST_CHARACTERS, handle
+from hotupgrade_operator.release.rollout.requests import handle
 from hotupgrade_operator.release.status import upgrade_records
 from hotupgrade_operator.release.wanted.spec.defaults import with_defaults
 from hotupgrade_operator.release.wanted.spec.spec_in_force import accepted_spec
@@ -39,6 +39,8 @@ def why_refused(  # noqa: PLR0913
     now: datetime,
 ) -> str:
     """Empty if the operator would carry it out. invalid: why it has refused the spec, if it has."""
+    if not status.observed_generation:
+        return ""  # the operator takes it for the request of a restored copy, and ignores it
     if request.verb is Verb.PROMOTE and not status.window_started_at:
         # The operator sees in the pods that their agents time a window. The status has its end.
         status = msgspec.structs.replace(status, window_started_at=status.wait_ends_at)
@@ -56,4 +58,5 @@ def why_refused(  # noqa: PLR0913
     wanted = Wanted(
         seen, now, release, resolved, seen.memory, target, found, decided, decided, scope=scope
     )
-    return handle(wanted)[1].refused
+    handled = handle(wanted)
+    return "" if handled is wanted else handled.memory.request_refused

@@ -8,9 +8,9 @@ import pytest
 import yaml
 
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
+from hotupgrade_api.request import MOST_CHARACTERS
 from hotupgrade_api.resource import ANNOTATION_INJECTED, LABEL_NAME
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_operator.release.rollout.requests import MOST_CHARACTERS
 from tests.functional.kubectl.plugin import PLUGIN, SPEC, Front, Plugin
 from tests.functional.kubectl.web_page import put_state
 from tests.functional.operator.operator_parts import until

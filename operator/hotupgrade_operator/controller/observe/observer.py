@@ -8,6 +8,7 @@ import msgspec
 
 from hotupgrade_api import clock
 from hotupgrade_api.agent_messages import trust_digest
+from hotupgrade_api.request import MOST_CHARACTERS
 from hotupgrade_api.spec import WorkloadRef
 from hotupgrade_operator.admission.injection.inject import without_injection
 from hotupgrade_operator.clients.agents.client import Agents
@@ -36,7 +37,6 @@ from hotupgrade_operator.release.delivery.replace import own_rollout
 from hotupgrade_operator.release.model.image_view import ImageView
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import UNREAD, Observation, PodObservation
-from hotupgrade_operator.release.rollout.requests import MOST_CHARACTERS
 from hotupgrade_operator.release.wanted.spec.defaults import (
     awaits_overlap,
     next_defaults,

@@ -75,10 +75,10 @@ class Reporter:
         return outbox.with_unsent(wanted, status, done, self._tracer is not None, format_time(now))
 
     async def record_events(
-        self, seen: Observation, plan: Plan, status: HotUpgradeStatus, now: datetime
+        self, seen: Observation, status: HotUpgradeStatus, now: datetime
     ) -> None:
         """Call it before the status is written."""
-        found = events(seen, status, plan)
+        found = events(seen, status)
         for event in found:
             words = (*seen.key, event.reason, event.message)
             log.info("%s/%s: %s: %s", *words, extra={"fields": {"reason": event.reason}})

@@ -1,6 +1,6 @@
 """Decides what a reconcile does: Wanted -> Plan -> Outcome.
 
-Start with plan.py. Its phases, in order:
+A plan has these phases. features/plan.py runs the first three, and plan.py the others: start there.
 
     1 catch_up.py                 what the memory has missed
     2 requests.py                 promote, pause, resume, abort, retry, restart, undo

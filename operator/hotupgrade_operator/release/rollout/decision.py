@@ -3,7 +3,7 @@
 A rejection comes before every other goal, so that no pause and no invalid spec delays a rollback.
 """
 
-from dataclasses import KW_ONLY, dataclass, field
+from dataclasses import KW_ONLY, dataclass, field, replace
 from enum import Enum
 
 from hotupgrade_operator.release.delivery.data.data_versions import DataVersions
@@ -78,15 +78,7 @@ def decide(wanted: Wanted, standings: Standings) -> tuple[Wanted, Decision]:
         goal = Goal.KEEP
     if goal is not Goal.KEEP and not waits:
         wanted = steps.begin(wanted, target)
-    wanted, standings, fallback = _advance(wanted, goal, target)
-    return wanted, Decision(
-        goal,
-        target,
-        standings=standings,
-        fallback=fallback,
-        rejection=rejection,
-        waits_for_rollout=waits,
-    )
+    return _advance(wanted, Decision(goal, target, rejection=rejection, waits_for_rollout=waits))
 
 
 def needs_new_pods(wanted: Wanted, goal: Goal) -> bool:
@@ -96,13 +88,12 @@ def needs_new_pods(wanted: Wanted, goal: Goal) -> bool:
     return is_misled or isinstance(wanted.resolution, PullingInNewPod)
 
 
-def _advance(
-    wanted: Wanted, goal: Goal, target: Target
-) -> tuple[Wanted, Standings, Fallback | None]:
+def _advance(wanted: Wanted, decision: Decision) -> tuple[Wanted, Decision]:
     """Finds the standings again: in a new attempt, pods that failed in the last one can start."""
+    goal, target = decision.goal, decision.target
     if goal is Goal.HALT:
         fresh = DataVersions(wanted).created_with_version
-        return wanted, find_rollback_standings(wanted, fresh), None
+        return wanted, replace(decision, standings=find_rollback_standings(wanted, fresh))
     back = rolling_in_steps.strays(wanted, target)
     if goal is Goal.ROLL_BACK:
         standings = find_rollback_standings(wanted, back)
@@ -112,7 +103,7 @@ def _advance(
     fallback = in_steps or _fallback(wanted, goal, target, standings)
     if goal is Goal.UPGRADE and not back:
         wanted = steps.advance(wanted, target, standings)
-    return wanted, standings, fallback
+    return wanted, replace(decision, standings=standings, fallback=fallback)
 
 
 def _fallback(wanted: Wanted, goal: Goal, target: Target, standings: Standings) -> Fallback | None:

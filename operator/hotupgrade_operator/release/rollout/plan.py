@@ -17,12 +17,10 @@ from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.pods.stability import is_stable
 from hotupgrade_operator.release.pods.standing import Standing, Standings
-from hotupgrade_operator.release.rollout import requests
 from hotupgrade_operator.release.rollout.actions import data_annotation
 from hotupgrade_operator.release.rollout.actions.action_list import list_actions
 from hotupgrade_operator.release.rollout.actions.action_stages import ActionStages, in_stages
 from hotupgrade_operator.release.rollout.actions.tracks import desired_traffic
-from hotupgrade_operator.release.rollout.catch_up import caught_up
 from hotupgrade_operator.release.rollout.decision import (
     AFTER_REJECTION,
     MOVES_PODS,
@@ -42,7 +40,6 @@ class Plan(Decision):
     stages: ActionStages = field(default_factory=ActionStages)
     proven: Target | None = None  # the target, if it has proven itself and is stable from now on
     overdue: bool = False  # no progress for progressDeadlineSeconds
-    request: requests.Handled = requests.NOTHING
     traffic: features.DesiredTraffic | None = None  # None: routes get their original weights back
     autoscalers: features.AutoscalerReport = features.NO_AUTOSCALER_REPORT
     network: features.NetworkCondition | None = None  # None: not checked
@@ -54,12 +51,7 @@ class Plan(Decision):
         return tuple(self.stages)
 
 
-def begin(wanted: Wanted) -> tuple[Wanted, requests.Handled]:
-    """Runs the first two phases: what the memory has missed, and a request."""
-    return requests.handle(caught_up(wanted))
-
-
-def make(wanted: Wanted, request: requests.Handled, standings: Standings) -> Plan:
+def make(wanted: Wanted, standings: Standings) -> Plan:
     """Runs the phases after the third. `standings` are those on the way to the wanted revision."""
     # 4. Upgrade, wait or roll back; the current step, and whether a rolling update is needed.
     wanted, decision = decide(wanted, standings)
@@ -81,7 +73,6 @@ def make(wanted: Wanted, request: requests.Handled, standings: Standings) -> Pla
         stages=in_stages(wanted, (*of_named, *of_hold, *so_far.actions)),
         proven=proven,
         overdue=_is_overdue(wanted, decision),
-        request=request,
         traffic=traffic,
         route=canary_weight(wanted.seen),
     )

@@ -3,12 +3,11 @@
 Each request is handled once: status.handledRequest keeps it, also where it was refused.
 """
 
-from dataclasses import dataclass
-
 from msgspec.structs import replace
 
 from hotupgrade_api.analysis_status import ErrorsPhase
-from hotupgrade_api.request import Request, Verb, parse
+from hotupgrade_api.request import MOST_CHARACTERS, Request, Verb, parse
+from hotupgrade_api.resource_status import RememberedStatus
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.kube.timestamps import EPOCH, format_time
 from hotupgrade_operator.release.delivery.data.data_versions import DataVersions
@@ -21,37 +20,30 @@ from hotupgrade_operator.release.rollout.pace import steps
 from hotupgrade_operator.release.rollout.pace.stable_versions import named, stable_revisions
 from hotupgrade_operator.release.wanted.restart import why_no_restart
 
-MOST_CHARACTERS = 200
 MIGRATED = ", but not data that this one may have migrated"
 GO_BACK = (Verb.ABORT, Verb.UNDO, Verb.UNDO_TO)
 NEEDS_VALID_SPEC = (Verb.PROMOTE, Verb.PROMOTE_FULL, Verb.RETRY, Verb.RESTART)
-
-
-@dataclass(frozen=True)
-class Handled:
-    refused: str = ""  # why
-    done: str = ""  # the verb
-
-
-NOTHING = Handled()
 
 
 class CannotDo(Exception):
     """The message says why, and what can be done instead."""
 
 
-def handle(wanted: Wanted) -> tuple[Wanted, Handled]:
+def handle(wanted: Wanted) -> Wanted:
     text = wanted.seen.request[:MOST_CHARACTERS]
     if text in ("", wanted.memory.handled_request):
-        return wanted, NOTHING
+        return wanted
     wanted = wanted.with_memory(handled_request=text, request_refused="")
-    if not wanted.memory.observed_generation:
-        return wanted, NOTHING  # the HotUpgrade was restored from a copy, with an old request
     try:
-        request = _read(wanted, text)
-        return _carry_out(wanted, request), Handled(done=request.verb.value)
+        return _carry_out(wanted, _read(wanted, text))
     except CannotDo as error:
-        return wanted.with_memory(request_refused=str(error)), Handled(str(error))
+        return wanted.with_memory(request_refused=str(error))
+
+
+def carried_out(before: RememberedStatus, after: RememberedStatus) -> str:
+    """Returns the verb of the request that was carried out in between, or ""."""
+    is_done = after.handled_request != before.handled_request and not after.request_refused
+    return after.handled_request.partition("/")[0] if is_done else ""
 
 
 def _read(wanted: Wanted, text: str) -> Request:
@@ -177,10 +169,8 @@ def _undo_to(wanted: Wanted, name: str) -> Wanted:
         )
     if not wanted.is_rejected:
         memory = _undone(wanted, target).memory
-    limit = wanted.spec.revision_history_limit
-    return wanted.remembering(
-        revisions.became_stable(memory, target, format_time(wanted.now), limit)
-    )
+    time, limit = format_time(wanted.now), wanted.spec.revision_history_limit
+    return wanted.remembering(revisions.became_stable(memory, target, time, limit))
 
 
 def _undone(wanted: Wanted, back_to: Target) -> Wanted:

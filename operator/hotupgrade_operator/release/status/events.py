@@ -11,7 +11,7 @@ from hotupgrade_api.resource_status import HotUpgradeStatus, Phase
 from hotupgrade_operator.objects.hot_upgrade import Event
 from hotupgrade_operator.release.model.condition import MISSING, ConditionType, Reason
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
-from hotupgrade_operator.release.rollout.plan import Plan
+from hotupgrade_operator.release.rollout.requests import carried_out
 
 REPORTED_IF_TRUE = (ConditionType.SUPERSEDED, ConditionType.DEGRADED, ConditionType.FALLBACK)
 
@@ -27,14 +27,14 @@ class EventReason(StrEnum):
     NOT_SENT = "NotSent"
 
 
-def events(seen: Observation, after: HotUpgradeStatus, plan: Plan) -> list[Event]:
+def events(seen: Observation, after: HotUpgradeStatus) -> list[Event]:
     """Returns an Event for a request, for a step that began, for drains that cut connections, for
     counters that jump, and for each changed reason of Ready and of the conditions above."""
     before, found = seen.status, []
-    if plan.request.refused:
-        found.append(Event(EventReason.REQUEST_REFUSED, plan.request.refused, warning=True))
-    elif plan.request.done:
-        found.append(Event(EventReason.REQUEST_CARRIED_OUT, plan.request.done))
+    if verb := carried_out(before, after):
+        found.append(Event(EventReason.REQUEST_CARRIED_OUT, verb))
+    elif after.handled_request != before.handled_request:
+        found.append(Event(EventReason.REQUEST_REFUSED, after.request_refused, warning=True))
     if after.current_step_index > before.current_step_index and not after.going_back:
         found.append(Event(EventReason.STEP_DONE, f"step {after.current_step_index} is done"))
         found += _counters_jump(seen, _is_split, "reach both processes at this weight")

@@ -19,6 +19,7 @@ from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, Goal
 from hotupgrade_operator.release.rollout.outcome.settle import Outcome
 from hotupgrade_operator.release.rollout.plan import Plan
+from hotupgrade_operator.release.rollout.requests import carried_out
 from hotupgrade_operator.release.status import why_rolled
 from hotupgrade_operator.release.status.upgrade_records import running
 
@@ -172,8 +173,9 @@ class _Change:
 
     @property
     def _is_undo(self) -> bool:
-        is_asked = self._plan.request.done in ("undo", "undo-to")
-        return is_asked and self._after.stable_revision != self._wanted.seen.status.stable_revision
+        before, after = self._wanted.seen.status, self._after
+        is_asked = carried_out(before, after) in ("undo", "undo-to")
+        return is_asked and after.stable_revision != before.stable_revision
 
     def _begin(self, records: Records, new: UpgradeRecord) -> Records:
         known = running(records) or NO_RECORD
@@ -222,7 +224,7 @@ def _author(wanted: Wanted, plan: Plan, new: UpgradeRecord, last: UpgradeRecord)
 
 
 def _writer(wanted: Wanted, plan: Plan, new: UpgradeRecord, last: UpgradeRecord) -> Author:
-    if plan.request.done in ("retry", "restart", "undo", "undo-to"):
+    if carried_out(wanted.seen.status, plan.memory) in ("retry", "restart", "undo", "undo-to"):
         return wanted.seen.authors.request
     begins_restart = plan.memory.restart.number > wanted.seen.status.restart.number
     if begins_restart and not wanted.seen.workload.hold.new_settings:

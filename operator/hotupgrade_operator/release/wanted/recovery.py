@@ -5,6 +5,8 @@ would take each pod's first image for the stable version, and go back to it. `re
 of a reconcile. What it cannot put into the memory yet has a function of its own:
 
     lacks_rejection  the held image was rolled back, and no pod has pulled it again so far
+    awaits_adoption  the workload is back with its hold, and its pods are not
+    lost_restart     only the pods know the restart that they have had
     lost_fallback    a rolling update of the former HotUpgrade goes on
     lost_version     a pod is created before any reconcile has run
 """
@@ -18,10 +20,11 @@ from hotupgrade_api.artifact import IMAGE_REVISION, Artifact
 from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.command_order import attempt_of
 from hotupgrade_api.image_status import ResolvedImage
+from hotupgrade_api.request import MOST_CHARACTERS
 from hotupgrade_api.resource_status import HistoryEntry, RememberedStatus
-from hotupgrade_api.revision import program_of, revision_of
+from hotupgrade_api.revision import program_of, restart_of, revision_of
 from hotupgrade_api.stop_first import TouchedData
-from hotupgrade_operator.objects.kube.timestamps import format_time
+from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
 from hotupgrade_operator.objects.records.data_version import DataVersion
 from hotupgrade_operator.objects.records.hold import HoldState
 from hotupgrade_operator.release.delivery.data.data_versions import DataVersions
@@ -36,6 +39,7 @@ from hotupgrade_operator.release.model.revisions import STABLE, entry
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 
 BEFORE_RESTORE = "before the restore, "
+ADOPTION_SECONDS = 10.0
 
 
 def recovered(seen: Observation, find: Callable[[Observation], Wanted]) -> Wanted:
@@ -55,6 +59,23 @@ def lacks_rejection(wanted: Wanted) -> bool:
         return False
     is_known = any(each.image == wanted.image_of_hold for each in wanted.memory.history)
     return bool(wanted.followed_image) and not (is_known or wanted.memory.touched.revision)
+
+
+def awaits_adoption(wanted: Wanted) -> bool:
+    """Returns whether the workload has just been restored, and its controller or the watch does not
+    have its pods yet. It must not be taken for a workload without pods."""
+    workload, pods = wanted.seen.workload, wanted.pods
+    is_new = workload.created and seconds_since(workload.created, wanted.now) < ADOPTION_SECONDS
+    are_known = 0 < len(pods) == workload.created_pods or any(pod.runs for pod in pods)
+    return bool(is_new) and workload.replicas != 0 and not are_known
+
+
+def lost_restart(seen: Observation, program: str) -> int:
+    """Returns the number of the program's last restart if the status lacks it, or else 0."""
+    if seen.memory.observed_generation or seen.memory.restart.number:
+        return 0
+    own = (p.agent.committed_revision if p.agent else p.revision_label for p in seen.pods)
+    return max((restart_of(each) for each in own if program_of(each) == program), default=0)
 
 
 def lost_fallback(seen: Observation) -> str:
@@ -94,6 +115,8 @@ def _from_workload(seen: Observation) -> Memory:
     """Takes the versions that may have changed data from the workload's annotations. A status that
     knows a version is newer than these: a user may just have allowed the pods to go back."""
     memory, touched, added = seen.memory, seen.workload.hold.touched, list[HistoryEntry]()
+    if seen.request and not memory.observed_generation:  # the copy has brought an old request
+        memory = replace(memory, handled_request=seen.request[:MOST_CHARACTERS])
     if named := _restored_record(seen):
         lacks_stable = memory.stable_revision == IMAGE_REVISION
         if lacks_stable and named.stable and not entry(memory, named.stable.revision):

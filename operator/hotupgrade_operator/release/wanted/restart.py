@@ -25,7 +25,7 @@ from msgspec.structs import replace
 from hotupgrade_api.request import Verb, parse
 from hotupgrade_api.resource_status import HistoryEntry
 from hotupgrade_api.restart import ObjectChanges, Restart
-from hotupgrade_api.revision import program_of, restart_of, revision_of, with_restart
+from hotupgrade_api.revision import restart_of, revision_of, with_restart
 from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.template_settings import TemplateSettings
@@ -41,6 +41,7 @@ from hotupgrade_operator.release.model.revisions import (
     wanted_revision,
     without_rejection,
 )
+from hotupgrade_operator.release.wanted.recovery import lost_restart
 
 KUBELET_SECONDS = 180.0  # by then every kubelet has updated its volumes; its default is a minute
 MOST_NAMES = 3
@@ -98,7 +99,7 @@ def _cause(seen: Observation, spec: HotUpgradeSpec, memory: Memory, now: datetim
     settings = seen.workload.hold.new_settings
     if settings and settings.digest != memory.restart.template:
         return f"a change of {_listed([*settings.env, *settings.annotations])} in the pod template"
-    if _verb(seen) is Verb.RESTART and memory.observed_generation:
+    if _verb(seen) is Verb.RESTART:
         objects = seen.workload.objects_of_app(spec.container)
         cause = f"a request, with {_listed(list(objects))}" if objects else "a request"
     elif changed := _changed_objects(seen, memory, wanted_revision(spec.artifact, memory), now):
@@ -145,10 +146,8 @@ def _for_program(seen: Observation, program: str) -> Restart:
     memory, restart = seen.memory, seen.memory.restart
     if restart.program == program:
         return restart
-    if not restart.number and not memory.observed_generation:  # only the pods still know
-        own = [p.agent.committed_revision if p.agent else p.revision_label for p in seen.pods]
-        number = max((restart_of(r) for r in own if program_of(r) == program), default=0)
-        return Restart(number=number, program=program) if number else restart
+    if number := lost_restart(seen, program):
+        return Restart(number=number, program=program)
     known = entry(memory, with_restart(restart.program, restart.number))
     has_ended = known is not None and (known.result == STABLE or known.reason in DECIDED)
     if restart.program and not has_ended and not restart.template:

@@ -31,7 +31,6 @@ from hotupgrade_operator.release.rollout.actions import (
     source_actions,
     tracks,
 )
-from hotupgrade_operator.release.rollout.actions.start_upgrade import give_back, with_readers
 from hotupgrade_operator.release.rollout.decision import (
     AFTER_REJECTION,
     MOVES_PODS,
@@ -58,7 +57,7 @@ def list_actions(
     if goal is Goal.UPGRADE and not decision.in_steps:
         actions += _upgrade(wanted, target, standings)
     elif goal is Goal.ROLL_BACK:
-        commands = with_readers(pod_commands.roll_back(wanted, standings))
+        commands = pod_commands.with_readers(pod_commands.roll_back(wanted, standings))
         actions += surge.limited(wanted, standings, commands)
     actions += pod_commands.permits(wanted, decision)
     actions += stop_first.peer_reports(wanted)
@@ -76,7 +75,7 @@ def list_actions(
     actions += side_by_side.actions(wanted, so_far)
     actions += whole_image.actions(wanted, so_far)
     actions += init_runs.actions(wanted, so_far)
-    actions += give_back(actions, standings)
+    actions += pod_commands.give_back(actions, standings)
     actions += injection.stuck_pod_deletions(wanted)
     actions += source_actions.for_pods(wanted, goal)
     actions += tracks.publish_revisions(wanted, standings, traffic, leaving)
@@ -102,7 +101,7 @@ def _upgrade(wanted: Wanted, target: Target, standings: Standings) -> list[Actio
         commands = pod_commands.upgrade(wanted, before, find_standings(wanted, before))
     else:
         commands = pod_commands.upgrade(wanted, target, standings)
-    commands = with_readers(init_runs.one_pod_first(wanted, standings, commands))
+    commands = pod_commands.with_readers(init_runs.one_pod_first(wanted, standings, commands))
     commands = side_by_side.with_copiers(wanted, target, commands)
     commands = [action for each in commands for action in whole_image.after_check(wanted, each)]
     weight = current_share(wanted, target, standings).weight if commands else 100

@@ -32,7 +32,6 @@ from hotupgrade_operator.release.rollout.rejection import is_overdue
 from hotupgrade_operator.release.wanted import recovery
 
 MAX_REASON_CHARACTERS = 500
-ADOPTION_SECONDS = 10.0
 
 
 def actions(
@@ -82,7 +81,7 @@ class _HeldRollout:
             (self.edit_may_fix_halt, HoldEvent.MUST_ROLL),
             (self.failure, HoldEvent.REJECTED),
             (lambda: recovery.lacks_rejection(wanted), HoldEvent.NO_CHANGE),
-            (self.awaits_adoption, stays),
+            (lambda: recovery.awaits_adoption(wanted), stays),
             (self.changes_used_label, HoldEvent.MUST_ROLL),
             (self.no_pod_starts, HoldEvent.MUST_ROLL),
             (self.cannot_be_pulled, HoldEvent.MUST_ROLL),
@@ -132,18 +131,6 @@ class _HeldRollout:
         outcome = halted if goal is Goal.HALT else "was rolled back"
         why = (self.decision.rejection or known).message
         return one_line(f"{image}{restart} {outcome}: {why}")[:MAX_REASON_CHARACTERS]
-
-    def awaits_adoption(self) -> bool:
-        """The workload has just been restored with its hold, and its controller or the watch does
-        not have its pods yet. The rules below would take it for a workload without pods."""
-        workload, pods = self.wanted.seen.workload, self.wanted.pods
-        if (
-            not workload.created
-            or seconds_since(workload.created, self.wanted.now) >= ADOPTION_SECONDS
-        ):
-            return False
-        are_known = 0 < len(pods) == workload.created_pods
-        return workload.replicas != 0 and not (are_known or any(pod.runs for pod in pods))
 
     def changes_used_label(self) -> bool:
         """A Service may already wait for the label's new value. Only a Deployment rolls such a

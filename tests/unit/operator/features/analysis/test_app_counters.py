@@ -59,7 +59,7 @@ def test_return_of_the_scrapes_to_the_old_process_has_one_event(started_at, warn
             w.world.change(pod, launcher=launcher)
         seen = w.world.seen
         w.run(1)
-        found += events(seen, w.world.seen.status, w.made)
+        found += events(seen, w.world.seen.status)
     assert sum(each.reason == EventReason.COUNTERS_JUMP for each in found) == warnings
 
 
@@ -72,8 +72,8 @@ def test_weight_that_mixes_the_counters_has_one_event(weight, ports, warnings):
         for pod in w.seen.pods:
             w.change(pod, metrics_ports=ports)
         seen = w.seen
-        made = w.reconcile()
-        found += events(seen, w.seen.status, made)
+        w.reconcile()
+        found += events(seen, w.seen.status)
         w.wait(1)
     assert w.seen.status.current_step_index == 1
     assert sum(each.reason == EventReason.COUNTERS_JUMP for each in found) == warnings

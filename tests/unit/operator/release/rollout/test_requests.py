@@ -50,9 +50,11 @@ def run(w: World) -> None:
 
 
 def refused(w: World) -> str:
-    made = w.reconcile()
-    assert made.request is not None
-    return made.request.refused
+    """Returns the message of the Event that refuses a request in the next reconcile, or ""."""
+    before = w.seen
+    w.reconcile()
+    told = (each for each in events(before, w.seen.status) if each.reason == "RequestRefused")
+    return "".join(each.message for each in told)
 
 
 def test_promote_full_skips_every_step_and_a_second_promote_the_window() -> None:
@@ -192,10 +194,9 @@ def test_impossible_request_is_refused_with_the_reason(make: object, verb: str, 
     w.request(f"{verb}/1")
     made = make_plan(w.wanted)
     after = describe(settle(w.wanted, made))
-    assert made.request is not None
-    assert why in made.request.refused
-    told = [e for e in events(w.seen, after, made) if e.reason == "RequestRefused"]
-    assert [e.message for e in told] == [made.request.refused]
+    assert why in after.request_refused
+    told = [e for e in events(w.seen, after) if e.reason == "RequestRefused"]
+    assert [e.message for e in told] == [after.request_refused]
     assert after.handled_request == f"{verb}/1"
 
 

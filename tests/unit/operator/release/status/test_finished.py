@@ -54,8 +54,8 @@ def test_workload_may_be_the_next_object_of_the_same_apply() -> None:
 
     def warnings() -> list[str]:
         before = w.seen
-        plan = w.reconcile()
-        return [each.reason for each in events(before, w.seen.status, plan) if each.warning]
+        w.reconcile()
+        return [each.reason for each in events(before, w.seen.status) if each.warning]
 
     assert (warnings(), warnings(), outcome(w)) == ([], [], ("False", "False"))
     w.wait(3)

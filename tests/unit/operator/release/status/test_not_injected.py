@@ -23,9 +23,9 @@ def test_reason_becomes_a_condition_and_one_warning_event() -> None:
     after = describe(settle(w.wanted, made))
     degraded = next(c for c in after.conditions if c.type == "Degraded")
     assert (degraded.status, degraded.reason) == ("True", "NotInjected")
-    (event,) = (e for e in events(w.seen, after, made) if e.reason == "NotInjected")
+    (event,) = (e for e in events(w.seen, after) if e.reason == "NotInjected")
     assert event.warning
     assert "web-1: set its command" in event.message
     wanted = find_wanted(replace(w.seen, status=after), NOW)
     again = describe(settle(wanted, make_plan(wanted)))
-    assert not [e for e in events(wanted.seen, again, made) if e.reason == "NotInjected"]
+    assert not [e for e in events(wanted.seen, again) if e.reason == "NotInjected"]

@@ -18,7 +18,7 @@ from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.release.model.actions import Adopt, PodAction, PushTrust, StartUpgrade
 from hotupgrade_operator.release.pods.stability import START_SECONDS
-from hotupgrade_operator.release.rollout.actions import start_upgrade
+from hotupgrade_operator.release.rollout.actions import pod_commands
 from hotupgrade_operator.release.rollout.outcome.settle import settle
 from hotupgrade_operator.release.status.describe import describe
 from hotupgrade_operator.release.status.events import events
@@ -189,7 +189,7 @@ def test_failed_rollback_is_retried_with_back_off() -> None:
         ids += starts(w)
         failed(w, "web-0")
         assert starts(w) == []
-        w.wait(start_upgrade.MOST_PAUSE_SECONDS)
+        w.wait(pod_commands.MOST_PAUSE_SECONDS)
     assert len(ids) == len(set(ids)) == 3
     w.settle()
     assert w.revisions() == {revision_of(GOOD)}
@@ -205,7 +205,7 @@ def test_pod_that_fails_to_get_the_stable_revision_does_not_reject_it() -> None:
     assert w.condition("Degraded") == ("True", "SourceUnavailable")
     assert w.condition("Stalled")[0] == "False"
     assert w.seen.status.rejected_revision == ""
-    w.wait(start_upgrade.FIRST_PAUSE_SECONDS)
+    w.wait(pod_commands.FIRST_PAUSE_SECONDS)
     w.settle()
     assert w.condition("Ready") == ("True", "Upgraded")
 
@@ -236,6 +236,7 @@ def test_new_pod_is_degraded_only_if_its_agent_does_not_answer_soon():
 def test_workload_that_is_about_to_be_labelled_gets_no_event():
     w = world(None, pods=0)
     w.change_workload(replicas=3)
-    before, made = w.seen, w.reconcile()
+    before = w.seen
+    w.reconcile()
     assert w.condition("Ready") == ("False", "NoPods")
-    assert events(before, w.seen.status, made) == []
+    assert events(before, w.seen.status) == []
