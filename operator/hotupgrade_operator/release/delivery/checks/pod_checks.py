@@ -147,7 +147,9 @@ def too_many_images(seen: Observation, spec: HotUpgradeSpec, digest: str) -> Why
     It is asked once, before the image begins, and never applies to HotOnly or to a way back."""
     stable = (image_source(each.artifact) for each in seen.memory.history if each.result == STABLE)
     had = {image_digest(each.ref) for each in stable if each} | {p.image_digest for p in seen.pods}
-    for pod in seen.pods if spec.strategy.may_roll and digest not in had else ():
+    if digest in had or not spec.strategy.may_roll:
+        return NO_CAUSE
+    for pod in seen.pods:
         kept = {pod.first_image_key, *(image_digest(each.image) for each in pod.image_containers)}
         if (count := len(kept - {"", digest})) >= MOST_IMAGES and not pod.terminating:
             why = f"{pod.name} keeps {count} images on its node, which only a new pod frees"

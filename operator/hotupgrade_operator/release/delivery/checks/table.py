@@ -23,7 +23,7 @@ tools/rolling_causes.py has the cause and the cure of each ID, for the manual.
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
-from functools import lru_cache
+from functools import lru_cache, partial
 
 from hotupgrade_api.analysis import has_metrics
 from hotupgrade_api.artifact import OciScope
@@ -77,16 +77,20 @@ def _fact(why: Callable[[Facts], str]) -> Callable[[Facts], Iterable[Finding]]:
 
 STOP_WITH_PATH, TWIN = frozenset({Way.STOP_FIRST}), frozenset({Way.TWIN})
 WHOLE, NOT_KEEPER = TWIN | {Way.KEEPER}, HOT - {Way.KEEPER}
+_of_overlap = partial(Check, reported_as=Report.OVERLAP, cause=Cause.NO_OVERLAP)
+_of_stop = partial(_of_overlap, excludes=STOPPING)
+_of_nodes = partial(Check, reported_as=Report.NODES, cause=Cause.NOT_CAPABLE)
+_of_hook = partial(Check, reported_as=Report.PRE_STOP_HOOKS)
 # One of these makes the old process stop first.
 ALONE = (
-    Check(overlap_checks.recreate, Id.RECREATE, Report.OVERLAP, Cause.NO_OVERLAP),
+    _of_overlap(overlap_checks.recreate, Id.RECREATE),
     Check(overlap_checks.lasting_volumes, Id.DATA_VOLUME, Report.SHARED_VOLUMES, Cause.NO_OVERLAP),
-    Check(overlap_checks.devices, Id.DEVICE, Report.OVERLAP, Cause.NO_OVERLAP),
-    Check(init_checks.shared_volumes, Id.INIT_WRITES_VOLUME, Report.OVERLAP, Cause.NO_OVERLAP),
-    Check(overlap_checks.one_name, Id.STATEFUL_SET, Report.OVERLAP, Cause.NO_OVERLAP),
-    Check(overlap_checks.no_surge, Id.NO_SURGE, Report.OVERLAP, Cause.NO_OVERLAP),
-    Check(overlap_checks.one_identity, Id.ONE_IDENTITY, Report.OVERLAP, Cause.NO_OVERLAP),
-    Check(overlap_checks.never, Id.OVERLAP_NEVER, Report.OVERLAP, Cause.NO_OVERLAP),
+    _of_overlap(overlap_checks.devices, Id.DEVICE),
+    _of_overlap(init_checks.shared_volumes, Id.INIT_WRITES_VOLUME),
+    _of_overlap(overlap_checks.one_name, Id.STATEFUL_SET),
+    _of_overlap(overlap_checks.no_surge, Id.NO_SURGE),
+    _of_overlap(overlap_checks.one_identity, Id.ONE_IDENTITY),
+    _of_overlap(overlap_checks.never, Id.OVERLAP_NEVER),
     Check(_fact(lambda facts: facts.alone), Id.LOCK_OR_WORKER, cause=Cause.NO_OVERLAP),
 )
 # For all pods. The first obstacle is the one that the status names.
@@ -100,23 +104,11 @@ CHECKS = (
     ),
     Check(workload_checks.on_delete, Id.ON_DELETE, Report.ROLLOUT),
     Check(workload_checks.owner, None, Report.ROLLOUT),
-    Check(workload_checks.kernels, Id.OLD_KERNEL, Report.NODES, Cause.NOT_CAPABLE, OVERLAPPING),
-    Check(
-        workload_checks.kernels_for_a_stop,
-        Id.OLD_KERNEL_FOR_STOP,
-        Report.NODES,
-        Cause.NOT_CAPABLE,
-        STOPPING,
-    ),
-    Check(overlap_checks.mode, Id.MODE_CANNOT_STOP, Report.OVERLAP, Cause.NO_OVERLAP, STOPPING),
-    Check(
-        overlap_checks.no_unavailable_pod,
-        Id.MAX_UNAVAILABLE,
-        Report.OVERLAP,
-        Cause.NO_OVERLAP,
-        STOPPING,
-    ),
-    Check(overlap_checks.steps, Id.STEP_NEEDS_OVERLAP, Report.OVERLAP, Cause.NO_OVERLAP, STOPPING),
+    _of_nodes(workload_checks.kernels, Id.OLD_KERNEL, excludes=OVERLAPPING),
+    _of_nodes(workload_checks.kernels_for_a_stop, Id.OLD_KERNEL_FOR_STOP, excludes=STOPPING),
+    _of_stop(overlap_checks.mode, Id.MODE_CANNOT_STOP),
+    _of_stop(overlap_checks.no_unavailable_pod, Id.MAX_UNAVAILABLE),
+    _of_stop(overlap_checks.steps, Id.STEP_NEEDS_OVERLAP),
     Check(overlap_checks.migration, Id.INIT_MIGRATES, Report.POD_START, excludes=STOP_WITH_PATH),
     Check(overlap_checks.named_version, None, Report.POD_START, excludes=STOPPING),
     Check(workload_checks.edited_template, Id.TEMPLATE_CHANGED),
@@ -144,19 +136,10 @@ CHECKS = (
     ),
     Check(lifecycle_checks.probes_of_files, Id.FILE_PROBE, Report.PROBES, excludes=NOT_KEEPER),
     Check(lifecycle_checks.exec_probes, None, Report.PROBES, excludes=OVERLAPPING),
-    Check(
-        lifecycle_checks.termination, Id.PRE_STOP_HOOK, Report.PRE_STOP_HOOKS, excludes=OVERLAPPING
-    ),
-    Check(lifecycle_checks.own_tls, Id.OWN_TLS, Report.PRE_STOP_HOOKS, excludes=OVERLAPPING),
-    Check(
-        lifecycle_checks.hook, Id.PRE_STOP_REQUEST, Report.PRE_STOP_HOOKS, excludes=STOP_WITH_PATH
-    ),
-    Check(
-        lifecycle_checks.hook_of_replica,
-        Id.PRE_STOP_OF_REPLICA,
-        Report.PRE_STOP_HOOKS,
-        excludes=STOP_WITH_PATH,
-    ),
+    _of_hook(lifecycle_checks.termination, Id.PRE_STOP_HOOK, excludes=OVERLAPPING),
+    _of_hook(lifecycle_checks.own_tls, Id.OWN_TLS, excludes=OVERLAPPING),
+    _of_hook(lifecycle_checks.hook, Id.PRE_STOP_REQUEST, excludes=STOP_WITH_PATH),
+    _of_hook(lifecycle_checks.hook_of_replica, Id.PRE_STOP_OF_REPLICA, excludes=STOP_WITH_PATH),
     Check(workload_checks.twin, Id.CONTAINER_CANNOT_RESTART, Report.TWIN, excludes=WHOLE),
     Check(workload_checks.second_container, Id.SECOND_CONTAINER, Report.TWIN, excludes=TWIN),
     Check(_fact(lambda facts: facts.no_twin), Id.NO_TWIN, Report.TWIN, excludes=WHOLE),

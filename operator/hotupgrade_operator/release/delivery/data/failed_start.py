@@ -102,7 +102,8 @@ def _failed_pods(wanted: Wanted, goes_back: bool, rolls: bool) -> list[AssessedP
         )
         pods = [p for p in stopped if wanted.kind.is_ordered and not _is_fresh(wanted, p)]
         return safe_to_delete(pods, wanted.pods, wanted.delivery.rules.replicas)
-    return [pod for pod in pods if (_has_given_up if goes_back else _needs_fresh_pod)(wanted, pod)]
+    is_due = _has_given_up if goes_back else _needs_fresh_pod
+    return [pod for pod in pods if is_due(wanted, pod)]
 
 
 def may_be_down(pod: PodObservation, touched: TouchedData, upgraded_at: str) -> bool:

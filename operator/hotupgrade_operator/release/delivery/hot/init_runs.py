@@ -4,6 +4,7 @@ hotupgrade_api/init_run.py has the order. They also get the new image in the pod
 because the kubelet runs them again for a new sandbox, such as after a restart of the node.
 """
 
+from collections.abc import Iterator
 from dataclasses import replace
 
 from hotupgrade_api.artifact import IMAGE_REVISION
@@ -11,7 +12,6 @@ from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.init_run import InitRuns, container_name
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.revision import program_of
-from hotupgrade_operator.release.delivery.plan_so_far import PlanSoFar
 from hotupgrade_operator.release.model.actions import (
     Action,
     AddInitContainers,
@@ -77,23 +77,19 @@ def with_app_image(wanted: Wanted, action: Action) -> Action:
     return replace(action, init_containers=tuple(wanted.delivery.reruns.names))
 
 
-def actions(wanted: Wanted, so_far: PlanSoFar) -> list[Action]:
-    if not (wanted.delivery.reruns.containers and wanted.seen.can_change_images):
-        return []
-    found = list[Action]()
-    for pod in (pod for pod in so_far.standings.present if pod.agent):
-        found += _add_containers(wanted, so_far.target, pod)
-        found += _change_images(wanted, pod)
-    return found
+def actions(wanted: Wanted, standings: Standings) -> Iterator[Action]:
+    if wanted.delivery.reruns.containers and wanted.seen.can_change_images:
+        for pod in (pod for pod in standings.present if pod.agent):
+            yield from _add_containers(wanted, pod)
+            yield from _change_images(wanted, pod)
 
 
-def _add_containers(wanted: Wanted, target: Target, pod: AssessedPod) -> list[Action]:
+def _add_containers(wanted: Wanted, pod: AssessedPod) -> list[Action]:
     recovery = pod.recovery
     progress = recovery if recovery and recovery.awaits_init else pod.progress
     if progress is None or not progress.awaits_init or pod.image_container_error:
         return []
-    if progress.revision != target.revision:
-        target = from_history(wanted.memory, progress.revision)
+    target = wanted.known(progress.revision)
     serving = from_history(wanted.memory, progress.previous_revision)
     copies = [
         InitCopy(container_name(progress.id, name, back), name, image)

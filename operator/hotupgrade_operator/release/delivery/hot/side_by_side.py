@@ -9,7 +9,7 @@ that image, and the agent waits for the copy.
 """
 
 import hashlib
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
@@ -34,7 +34,6 @@ from hotupgrade_operator.release.delivery.checks import pod_checks
 from hotupgrade_operator.release.delivery.checks.table import image_obstacle
 from hotupgrade_operator.release.delivery.checks.workload_checks import SCOPE_FIELD, SET_SCOPE
 from hotupgrade_operator.release.delivery.hot import image_check
-from hotupgrade_operator.release.delivery.plan_so_far import PlanSoFar
 from hotupgrade_operator.release.delivery.replace import rolling
 from hotupgrade_operator.release.model.actions import Action, AddImageContainer, StartUpgrade
 from hotupgrade_operator.release.model.app_command import runner
@@ -59,9 +58,9 @@ from hotupgrade_operator.release.model.resolution import (
     pulling,
     unavailable,
 )
-from hotupgrade_operator.release.model.revisions import Target, from_history
+from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
-from hotupgrade_operator.release.pods.standing import needs_no_copy
+from hotupgrade_operator.release.pods.standing import Standings, needs_no_copy
 
 PULL_SECONDS = 60.0  # the node tries again; artifact servers get as long
 STARTS = (PodState.STAGED, PodState.STARTING, PodState.PROBING)
@@ -122,32 +121,28 @@ def inspection_waits(wanted: Wanted, planned: Sequence[Action]) -> bool:
     return starts or any(pod.responds for pod in busy)
 
 
-def actions(wanted: Wanted, so_far: PlanSoFar) -> list[AddImageContainer]:
+def actions(wanted: Wanted, standings: Standings) -> Iterator[AddImageContainer]:
     """Adds a comparison to one pod of each first image, unless one has it already. The best pod has
     the listing from an earlier upgrade. Then adds the copies that agents wait for."""
-    found = []
     for each in () if isinstance(wanted.resolution, Invalid) else wanted.resolution.comparisons:
         pods = [p for p in wanted.live_pods if p.injected and p.first_image_key == each.first_image]
         for pod in image_check.one_of(pods, each.container, each.lister):
-            found.append(AddImageContainer(pod, each.container, each.ref, "", comparison=each))
-    return found + _copiers(wanted, so_far)
+            yield AddImageContainer(pod, each.container, each.ref, "", comparison=each)
+    yield from _copiers(wanted, standings)
 
 
-def _copiers(wanted: Wanted, so_far: PlanSoFar) -> list[AddImageContainer]:
+def _copiers(wanted: Wanted, standings: Standings) -> Iterator[AddImageContainer]:
     """Adds a container to each pod whose agent waits for a copy that none makes yet."""
-    actions, target = [], so_far.target
-    for pod in so_far.standings.present:
+    for pod in standings.present:
         progress = pod.upgrade_in(PodState.FETCHING)
         if progress is None or pod.image_container_error:
             continue
-        revision = progress.revision
-        known = target if revision == target.revision else from_history(wanted.memory, revision)
-        source = (
-            None if needs_no_copy(pod, revision, known.image) else copied_source(known.artifact)
-        )
-        if source and all(_is_older(each, progress) for each in pod.copiers(source)):
-            actions.append(_copier(wanted, pod, source, known.image))
-    return actions
+        known = wanted.known(progress.revision)
+        source = copied_source(known.artifact)
+        if source is None or needs_no_copy(pod, known.revision, known.image):
+            continue
+        if all(_is_older(each, progress) for each in pod.copiers(source)):
+            yield _copier(wanted, pod, source, known.image)
 
 
 def copy_problem(wanted: Wanted, pod: AssessedPod) -> str:

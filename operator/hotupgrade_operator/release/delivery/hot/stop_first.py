@@ -161,7 +161,7 @@ def _is_staged(wanted: Wanted, so_far: PlanSoFar, pod: AssessedPod) -> bool:
     progress = pod.upgrade_in(*BEFORE_START)
     if progress is None or pod.stop is None or pod.is_ending:
         return False
-    if not (pod.has_permit(Permit.STOP) or whole_image.is_checked(wanted, pod, so_far.target)):
+    if not (pod.has_permit(Permit.STOP) or whole_image.is_checked(wanted, pod)):
         return False
     return progress.revision in (so_far.target.revision, stable_target(wanted.memory, pod).revision)
 

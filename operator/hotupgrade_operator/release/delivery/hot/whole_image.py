@@ -44,7 +44,7 @@ from hotupgrade_operator.release.model.image_source import (
     with_image_digest,
 )
 from hotupgrade_operator.release.model.observation import PodObservation
-from hotupgrade_operator.release.model.revisions import Target, from_history
+from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.pods.standing import stable_target
 
@@ -81,7 +81,7 @@ def after_check(wanted: Wanted, command: Action) -> list[Action]:
         return [command]
     if check := image_check.check_for(pod, command.id):
         return [command] if check.finished_at or check.problem else []
-    image = _image_of(wanted, target, pod, target.revision)
+    image = _image_of(wanted, pod, target.revision)
     checks = add_check(pod, check_name(image.ref, command.id), image.to_pull)
     return [*checks] if image.ref else [command]
 
@@ -92,12 +92,12 @@ def reads_settings_itself(wanted: Wanted, pod: PodObservation, target: Target) -
     return is_release and pod.record.stop_first and image_check.has_other_image(pod, target)
 
 
-def is_checked(wanted: Wanted, pod: PodObservation, target: Target) -> bool:
+def is_checked(wanted: Wanted, pod: PodObservation) -> bool:
     """A pod may stop if its upgrade needs no other image, or that has passed its check."""
     if (progress := _needs_image(pod)) is None:
         return True
     # By its tag, because the nodes of other platforms report other digests.
-    image = _image_of(wanted, target, pod, progress.revision, by_tag=True)
+    image = _image_of(wanted, pod, progress.revision, by_tag=True)
     check = image_check.last_check(pod, progress, image, wanted.now)
     return check is not None and check.passed
 
@@ -153,13 +153,11 @@ def _needs_image(pod: PodObservation) -> Progress | None:
     return progress if is_due and has.upgrade != progress.id else None
 
 
-def _image_of(
-    wanted: Wanted, target: Target, pod: PodObservation, revision: str, by_tag: bool = False
-) -> Image:
+def _image_of(wanted: Wanted, pod: PodObservation, revision: str, *, by_tag: bool = False) -> Image:
     """It has no `ref` if the revision is not that of a followed image."""
     if program_of(revision) == IMAGE_REVISION:
         return Image(pod.first_image, image_digest(pod.first_image) or pod.image_digest)
-    known = target if revision == target.revision else from_history(wanted.memory, revision)
+    known = wanted.known(revision)
     if (source := image_source(known.artifact)) is None:
         return Image("", "")
     by_tag = by_tag or wanted.seen.digests_are_of_one_platform
@@ -190,7 +188,7 @@ def _forward(wanted: Wanted, target: Target, pod: AssessedPod, twin: TwinPod) ->
         return []
     if progress.awaits is Role.APP and not pod.stop:
         return _return(pod, twin, progress, wanted.now)
-    image = _image_of(wanted, target, pod, progress.revision)
+    image = _image_of(wanted, pod, progress.revision)
     if not (image.ref and _is_wanted(wanted, target, pod, progress.revision)):
         return []
     if (check := image_check.last_check(pod, progress, image, wanted.now)) is None:

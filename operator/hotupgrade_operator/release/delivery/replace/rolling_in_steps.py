@@ -114,8 +114,9 @@ def actions(wanted: Wanted, target: Target) -> list[ReplacePods]:
 def _in_good_replica_set(wanted: Wanted, names: set[str]) -> set[str]:
     """Returns those of these pods that no scaling replaces. A restore creates a pod with the image
     that it has got hot, but leaves it in the ReplicaSet of its first image."""
-    pods = wanted.pods if names and wanted.kind.has_replica_sets else ()
-    return names & {pod.name for pod in pods if pod.record.has_restored_image}
+    if not (names and wanted.kind.has_replica_sets):
+        return set()
+    return names & {pod.name for pod in wanted.pods if pod.record.has_restored_image}
 
 
 def _with_image(wanted: Wanted, image: str) -> list[AssessedPod]:

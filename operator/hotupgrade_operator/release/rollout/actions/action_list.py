@@ -70,11 +70,10 @@ def list_actions(
     if decision.in_steps and goal in MOVES_PODS and replaced == wanted.seen.workload.hold.replaced:
         actions += rolling_in_steps.actions(wanted, target)
     # 5. Pods get the containers, files and labels that their upgrades need.
-    so_far = PlanSoFar(target, standings, (*actions,))
     actions += image_check.actions(wanted)
-    actions += side_by_side.actions(wanted, so_far)
-    actions += whole_image.actions(wanted, so_far)
-    actions += init_runs.actions(wanted, so_far)
+    actions += side_by_side.actions(wanted, standings)
+    actions += whole_image.actions(wanted, PlanSoFar(target, standings, (*actions,)))
+    actions += init_runs.actions(wanted, standings)
     actions += pod_commands.give_back(actions, standings)
     actions += injection.stuck_pod_deletions(wanted)
     actions += source_actions.for_pods(wanted, goal)

@@ -153,6 +153,6 @@ def test_check_that_has_just_resolved_the_tag_is_not_repeated(age, changes, serv
     w.happen(first, NeedsImage(Role.APP, asks=True))
     pod = changed(w.wanted.pods[0], image_containers=(check,))
     so_far = PlanSoFar(w.wanted.target, Standings([(pod, Standing.RUNNING)]), ())
-    assert whole_image.is_checked(w.wanted, pod, so_far.target) == serves
+    assert whole_image.is_checked(w.wanted, pod) == serves
     planned = [type(each) for each in whole_image.actions(w.wanted, so_far)]
     assert planned == [ChangeImage if serves else CheckImage]
