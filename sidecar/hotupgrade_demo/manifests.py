@@ -48,7 +48,6 @@ def hot_upgrade(ports: Ports, name: str = NAME) -> Object:
         "handoff": {
             "overlap": "Auto",
             "goBack": "Always",  # every version of the ledger reads the same file
-            "readyTimeoutSeconds": 3,
             "rollbackWindowSeconds": 2,
             "drainSeconds": 5,
             "lameDuckSeconds": 1,

@@ -5,6 +5,7 @@ image: its old process stops first."""
 import asyncio
 import json
 import textwrap
+import time
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -22,6 +23,7 @@ from hotupgrade_demo.releases import Releases
 
 APPLY = "kubectl apply --filename hotupgrade.yaml"
 WRITERS = 3
+READY_SECONDS = 3  # for v3
 FAILS_EVERY, WINDOW_SECONDS = 5, 60  # for v4
 
 
@@ -79,12 +81,17 @@ class Scenario(DemoCluster):
             load.start()
         good = self._releases.publish("v2")
         await tell(f"{APPLY}\n{_shown(self._naming(good))}")
+        began = time.monotonic()
         await self.put(self._naming(good))
         await self.until("every pod runs v2", self.is_upgraded)
+        seconds_for_pod = round((time.monotonic() - began) / PODS)
         await tell(f"The same {PODS} pods now run v2")
         self.report.flip_ms = await self._measured("flipMs")
         await tell(f"{APPLY}  # with v3, a broken version")
-        await self.put(self._naming(self._releases.publish("v3", status="DOWN")))
+        broken = self._naming(self._releases.publish("v3", status="DOWN"))
+        # It takes all the time that it gets, so it gets only what a pod needs on this machine.
+        broken["handoff"]["readyTimeoutSeconds"] = max(READY_SECONDS, seconds_for_pod)
+        await self.put(broken)
         await self.until("v3 is rolled back", lambda: self.ready("False", "ProbeFailed"))
         await self.until("the operator has finished", self._settled)
         await tell("v3 failed its health check, and was rolled back")

@@ -23,7 +23,7 @@ from tests.functional.launcher_process import launcher_binary
 SYSTEM, SECRET = "hotupgrade-system", "hotupgrade-ca"
 WEBHOOK_NAMES = (SERVICE, f"{SERVICE}.cluster.local")
 SECONDS = 420.0  # the operator looks at its certificates every five minutes
-HANDOFF = {"readyTimeoutSeconds": 60, "rollbackWindowSeconds": 0, "lameDuckSeconds": 0}
+HANDOFF = {"rollbackWindowSeconds": 0, "lameDuckSeconds": 0}
 
 
 def aged(age: timedelta = timedelta(), before: Identity | None = None) -> Identity:

@@ -72,7 +72,7 @@ class App:
             "sha256": hashlib.sha256(self.files[version]).hexdigest(),
             "replaces": "server.py",
         }
-        spec["handoff"] |= {"rollbackWindowSeconds": window, "readyTimeoutSeconds": 60}
+        spec["handoff"]["rollbackWindowSeconds"] = window
         spec["handoff"] |= fields.pop("handoff", {})
         spec |= {"strategy": {}} | fields
         await self.cluster.put(spec)
