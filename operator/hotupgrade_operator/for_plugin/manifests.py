@@ -27,10 +27,9 @@ from hotupgrade_operator.release.delivery.checks.image_process import (
     unknown_stop_signal,
 )
 from hotupgrade_operator.release.delivery.checks.table import delivery, distance
-from hotupgrade_operator.release.delivery.checks.workload_checks import SCOPE_FIELD, owner
+from hotupgrade_operator.release.delivery.checks.workload_checks import owner
 from hotupgrade_operator.release.model.causes import WORDS, CauseId
 from hotupgrade_operator.release.model.delivery import (
-    OVERLAP_FIELD,
     Cause,
     Delivery,
     Finding,
