@@ -122,3 +122,14 @@ def test_rejected_version_finishes_a_request_within_the_sleep_of_its_hook(
         p.move_busy()
         p.silent.ask("/slow")
         p.await_stop_signal()
+
+
+def test_call_to_an_own_server_is_not_passed_on_to_another_version(
+    hosts: Hosts, tmp_path: Path
+) -> None:
+    with pool(hosts, OWN_PROXY, tmp_path) as p:
+        assert p.busy.ask("/call") == "v1"
+        p.launcher.must("upgrade", "--env", "VERSION=v2", "--rollback-window", "0s")
+        p.move_busy()
+        until("its end", lambda: p.launcher.states() == ["exited", "serving"])
+        assert "called" not in p.launcher.log.read_text()

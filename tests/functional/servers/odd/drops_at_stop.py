@@ -3,9 +3,10 @@
 After SIGTERM it prints "stops", and closes a connection when it has read a request from it. It ends
 with its clients. /slow takes 3 s. After /last, the connection's idle timeout expires when the file
 in the header Timeout appears, which is then removed. With the option "deferred", it accepts a
-connection only once that has data.
+connection only once that has data. /call opens a connection to itself, which it uses at SIGTERM.
 """
 
+import http.client
 import http.server
 import os
 import signal
@@ -13,9 +14,11 @@ import socket
 import sys
 import threading
 import time
+from contextlib import closing, suppress
 from pathlib import Path
 
 stops = threading.Event()
+own = http.client.HTTPConnection("127.0.0.1", int(sys.argv[1]))
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -27,6 +30,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if stops.is_set():
             self.close_connection = True
             return
+        if self.path == "/call":
+            own.connect()
         host, port, *_ = self.client_address  # from accept(2)
         asked = self.connection.getpeername()[1]
         self.send_response_only(204)
@@ -49,6 +54,10 @@ class Server(http.server.ThreadingHTTPServer):
 def stop(*_: object) -> None:
     stops.set()
     print("stops", flush=True)
+    if own.sock:
+        with closing(own), suppress(ConnectionError):
+            own.request("GET", "/")
+            print("called", own.getresponse().headers["Version"], flush=True)
     threading.Thread(target=server.shutdown).start()
 
 

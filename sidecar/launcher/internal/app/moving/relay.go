@@ -23,6 +23,7 @@ type relay struct {
 	toServer, toClient direction
 	reset              bool // one side has reset the connection
 	isAnswered         bool // see answers
+	isOwnCall          bool // the client is a process of the same generation
 	clientSpokeLast    bool
 	joining            *joining // nil once the app has the stand-in
 

@@ -3,6 +3,7 @@ package moving
 import (
 	"cmp"
 	"errors"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -62,15 +63,16 @@ func (s *stops) record(began time.Time, took time.Duration) {
 
 // A candidate is a connection of the app.
 type candidate struct {
-	inode uint64
-	idle  time.Duration
-	tries int
+	inode         uint64
+	local, remote netip.AddrPort
+	idle          time.Duration
+	tries         int
 
 	bytesIn         uint64 // when it was listed
 	clientSpokeLast bool   // at that time
 
-	isRemote   bool // its client is on another host
-	isAnswered bool // and its process may ask for that address
+	isAnswered bool // its client is on another host, and its process may ask for that address
+	isOwnCall  bool
 }
 
 // list returns the connections that the processes have accepted, the most recently active first.
@@ -81,8 +83,7 @@ func (r *round) list() (found []candidate) {
 	r.err = cmp.Or(r.err, server.EachOnPorts(func(c sockdiag.Connection) {
 		if isSettled, wasTaken := r.settled[c.Inode]; len(holders[c.Inode]) == 1 && !isSettled && !(wasTaken && r.scope == neverTaken) {
 			found = append(found, candidate{
-				inode: c.Inode, idle: c.Idle(), bytesIn: c.BytesIn, clientSpokeLast: c.Received < c.Sent,
-				isRemote: !netfd.IsFromThisHost(c.Remote.Addr(), c.Local.Addr()),
+				inode: c.Inode, local: c.Local, remote: c.Remote, idle: c.Idle(), bytesIn: c.BytesIn, clientSpokeLast: c.Received < c.Sent,
 			})
 		}
 	}))
@@ -140,7 +141,11 @@ func (r *round) takeSome() bool {
 		if pid != holders[c.inode][0] || len(batch) == room {
 			return false
 		}
-		c.isAnswered = c.isRemote && r.mayAskForPeers(pid)
+		if netfd.IsFromThisHost(c.remote.Addr(), c.local.Addr()) {
+			c.isOwnCall = len(holders[sockdiag.ConnectionAt(c.remote, c.local).Inode]) > 0
+		} else {
+			c.isAnswered = r.mayAskForPeers(pid)
+		}
 		if c.isAnswered && (r.signalled || !canAnswer()) {
 			return true
 		}
@@ -203,7 +208,7 @@ func (r *round) makeRoom(more int) {
 
 // taking returns the swap that puts a stand-in in the place of a client's socket. All that can fail is done before.
 func (r *round) taking(from candidate) swap {
-	c, standIn := &relay{inode: from.inode, usedAt: time.Now().Add(-from.idle), isAnswered: from.isAnswered}, netfd.None
+	c, standIn := &relay{inode: from.inode, usedAt: time.Now().Add(-from.idle), isAnswered: from.isAnswered, isOwnCall: from.isOwnCall}, netfd.None
 	c.returnAt = r.endFor(c, time.Now())
 	done := func(replaced bool) {
 		_ = unix.Close(standIn)

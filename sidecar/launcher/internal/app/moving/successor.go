@@ -100,14 +100,18 @@ func (r *round) watch(c *relay, now time.Time) (isHandled bool) {
 	return false
 }
 
-// successorOf asks once in each step, because that takes the launcher's lock.
+// successorOf asks once in each step, because that takes the launcher's lock. A call between the app's own servers has no successor,
+// because it must stay within its version.
 func (r *round) successorOf(c *relay) (_ Successor, found bool) {
 	s, known := r.successors[c.server]
 	if !known && r.successorAt != nil {
 		s = r.successorAt(c.server)
 		r.successors[c.server] = s
 	}
-	return s, s.Mover != nil && (!c.isRemote() || s.Mark != nil)
+	if c.isRemote() {
+		return s, s.Mark != nil
+	}
+	return s, s.Mover != nil && !c.isOwnCall
 }
 
 // canPassOn reports whether a connection seems to rest in a pool of HTTP/1, and a successor would answer its next request.
