@@ -126,7 +126,7 @@ func awaitReady(socket string, passes readyCheck, first, deadline time.Time) {
 		if s == nil {
 			continue // the hook starts at the same time as the launcher
 		}
-		if partOf(s) != protocol.PartAlone {
+		if partOf(s) != protocol.PartAlone || cameByUpgrade(s) { // on a busy node, the upgrade may have ended already
 			return
 		}
 		if !isNoted {

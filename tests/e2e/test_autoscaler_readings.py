@@ -10,6 +10,7 @@ from tests.e2e import manifests
 from tests.e2e.commands import plugin
 from tests.e2e.manifests import GO, Options
 from tests.e2e.resource_metrics import cpu_autoscaler, resource_metrics
+from tests.e2e.workload import Workload
 from tests.functional.kubectl.plugin import PLUGIN
 from tests.worlds.resource_autoscalers import after_edits, command_in, horizontal, metric
 
@@ -70,3 +71,16 @@ def test_pods_are_plain_until_an_earlier_autoscaler_is_mended(namespace):
     namespace.until("the replacement has ended", lambda: not namespace.status("web").rollout.token)
     run(command_in(why))
     namespace.until("one injected pod", lambda: agents(namespace) == [True])
+
+
+@pytest.mark.long
+def test_resources_of_a_named_version_change_only_after_its_autoscaler(namespace, artifacts):
+    options = Options(replicas=1, resources={"requests": {"cpu": "200m"}})
+    Workload(namespace, "web", GO, options).upgrade(artifacts.spec("v2", "v2"))
+    autoscaler = horizontal(metric("cpu", 70))
+    namespace.apply(autoscaler)
+    smaller = manifests.deployment("web", GO, Options(replicas=1, resources=GUARANTEED))
+    refusal = namespace.refusal(smaller)
+    assert "change the autoscaler before these resources" in refusal
+    namespace.apply(after_edits(autoscaler, refusal))
+    assert not namespace.refusal(smaller)

@@ -26,14 +26,14 @@ def serving(server):
 
 
 @contextmanager
-def launcher(folder, part):
+def launcher(folder, part, **more):
     """Answers like a launcher with this part. Yields the commands that it got."""
     asked = []
 
     class Handler(socketserver.StreamRequestHandler):
         def handle(self):
             asked.append(json.loads(self.rfile.readline())["command"])
-            status = {"sequence": 1, "pairing": {"role": "app", "part": part}}
+            status = {"sequence": 1, "pairing": {"role": "app", "part": part}, **more}
             answer = {"status": status} if asked[-1] == "status" else {"serving": {}}
             self.wfile.write(json.dumps(answer).encode() + b"\n")
 
@@ -134,9 +134,14 @@ def test_each_restart_of_the_app_fails_the_readiness_probe_at_once(tmp_path):
                 assert post_start.wait(DEADLINE_SECONDS) == 0
 
 
-def test_restart_by_an_upgrade_leaves_the_pod_ready(tmp_path):
-    hook = ("hook", "--ready", str(free_port()), f"--limit={FOR_EVER}")
-    with launcher(tmp_path, "taking"):
+UPGRADED = {"upgrade": {"generation": 1}, "generations": [{"number": 1, "weight": 100}]}
+
+
+@pytest.mark.parametrize(("part", "more"), [("taking", {}), ("alone", UPGRADED)])
+def test_restart_by_an_upgrade_leaves_the_pod_ready(tmp_path, part, more):
+    """On a busy node, the upgrade may end before the hook begins."""
+    hook = ("hook", "--ready", str(free_port()), "--limit=2")
+    with launcher(tmp_path, part, **more):
         for _ in range(2):
             assert run(tmp_path, *hook) == (0, "")
             assert run(tmp_path, *paced(tmp_path, "true", period=1)) == (0, "")
