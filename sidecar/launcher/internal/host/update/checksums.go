@@ -1,12 +1,13 @@
 package update
 
 import (
-	"bytes"
-	"encoding/binary"
+	"io"
 	"path"
 	"regexp"
 	"strings"
-	"unicode/utf16"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 
 	"hotupgrade.io/launcher/internal/host/store"
 )
@@ -25,16 +26,9 @@ func layout(pattern string) *regexp.Regexp {
 	return regexp.MustCompile(`(?m)^[ \t]*` + parts.Replace(pattern) + `[ \t\r]*$`)
 }
 
-// decodeText reads UTF-8, or UTF-16 with a byte order mark, which Windows PowerShell writes.
-func decodeText(raw []byte) string {
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		if len(raw) >= 2 && order.Uint16(raw) == 0xfeff {
-			units := make([]uint16, len(raw)/2)
-			_, _ = binary.Decode(raw, order, units) // raw is long enough
-			return string(utf16.Decode(units[1:]))
-		}
-	}
-	return string(bytes.TrimPrefix(raw, []byte("\ufeff")))
+// asText reads UTF-8, or UTF-16 with a byte order mark, which Windows PowerShell writes.
+func asText(raw io.Reader) io.Reader {
+	return transform.NewReader(raw, unicode.BOMOverride(unicode.UTF8.NewDecoder()))
 }
 
 // findDigest returns the digest of the entry that fits the URL's path best. It returns "" if none has the file's name, or if the

@@ -121,12 +121,12 @@ func (s source) digestFrom(ctx context.Context, sums *url.URL) (string, error) {
 	}
 	d := list.open(ctx)
 	defer d.Close()
-	text, err := io.ReadAll(d)
+	text, err := io.ReadAll(asText(d))
 	if err != nil {
 		return "", err
 	}
 	name := path.Base(s.url.Path)
-	if digest := findDigest(decodeText(text), s.url.Path); digest != "" {
+	if digest := findDigest(string(text), s.url.Path); digest != "" {
 		return digest, nil
 	}
 	return "", fail(reasonDownload, "%s has no digest for %q, or several; the output of sha256sum is right", withoutSecrets(sums), name)

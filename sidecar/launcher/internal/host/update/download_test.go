@@ -140,8 +140,9 @@ func TestFindDigest(t *testing.T) {
 		"Hash : " + digestA + "\r\nPath : C:\\shop\r\n":                        digestA,
 		"<html>": "",
 	} {
-		if got := findDigest(decodeText([]byte(text)), "/v2/amd64/shop"); got != want {
-			t.Errorf("%q: got %q, want %q", text, got, want)
+		decoded, err := io.ReadAll(asText(strings.NewReader(text)))
+		if got := findDigest(string(decoded), "/v2/amd64/shop"); got != want || err != nil {
+			t.Errorf("%q: got %q, %v; want %q", text, got, err, want)
 		}
 	}
 }
