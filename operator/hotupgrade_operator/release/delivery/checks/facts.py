@@ -1,4 +1,4 @@
-"""Collects what the checks get. `of_reconcile` must set each fact that a reconcile can observe."""
+"""Collects what the checks get. No fact has a default, so a caller cannot forget one."""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
@@ -33,20 +33,18 @@ class Facts:
     scope: OciScope
     changes_image: bool  # of the pod template
     can_change_images: bool  # the chart has images.whole
-    # A reconcile needs neither: the webhook holds no other change, and IMAGE_CHECKS ask each pod.
-    changed: frozenset[str] = frozenset()  # the fields that the release changes
-    no_twin: str = ""  # why the webhook would give a new pod none
-    # A manifest does not show the rest.
-    refused_image: Why = NO_CAUSE  # why running pods cannot get the image
-    unknown_stop_signal: str = ""  # why the old process would not get its own
-    alone: str = ""  # why the running pods allow no second process
-    identity_sign: str = ""  # see pods/second_process.py
-    misread_overlap: str = ""  # which autoscaler would add pods because of a second process
-    admission: Admission = NOT_ASKED  # what other webhooks do to a pod
-    edit: TemplateEdit = NO_EDIT  # what keeps the changed template from running pods
-    no_injection: str = ""  # why new pods get no launcher
-    begun: frozenset[Way] = frozenset()  # how pods have begun it: side by side, or stop first
-    has_touched_data: bool = False  # see data/data_versions.py; no scaling may change that verdict
+    changed: frozenset[str]  # the fields that the release changes
+    no_twin: str  # why the webhook would give a new pod none
+    refused_image: Why  # why running pods cannot get the image
+    unknown_stop_signal: str  # why the old process would not get its own
+    alone: str  # why the running pods allow no second process
+    identity_sign: str  # see pods/second_process.py
+    misread_overlap: str  # which autoscaler would add pods because of a second process
+    admission: Admission  # what other webhooks do to a pod
+    edit: TemplateEdit  # what keeps the changed template from running pods
+    no_injection: str  # why new pods get no launcher
+    begun: frozenset[Way]  # how pods have begun this release: side by side, or stop first
+    has_touched_data: bool  # see data/data_versions.py; no scaling may change that verdict
 
     def __hash__(self) -> int:
         """The cache of `delivery` needs a hash, and a fact with a dict or a list has none."""
@@ -64,6 +62,18 @@ class Facts:
             scope=scope_of(spec),
             changes_image=follows_workload(spec.artifact),
             can_change_images=can_change_images,
+            changed=frozenset(),
+            no_twin="",
+            refused_image=NO_CAUSE,
+            unknown_stop_signal="",
+            alone="",
+            identity_sign="",
+            misread_overlap="",
+            admission=NOT_ASKED,
+            edit=NO_EDIT,
+            no_injection="",
+            begun=frozenset(),
+            has_touched_data=False,
         )
 
     @classmethod
@@ -103,6 +113,8 @@ class Facts:
             scope=followed or scope_of(spec),
             changes_image=followed is not None or follows_workload(spec.artifact),
             can_change_images=seen.can_change_images,
+            changed=frozenset(),  # the webhook holds no other change
+            no_twin="",  # IMAGE_CHECKS ask each pod
             refused_image=refused_image,
             unknown_stop_signal=unknown_stop_signal,
             alone=_why_alone(spec, seen.pods, begun),
