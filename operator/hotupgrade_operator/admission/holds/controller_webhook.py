@@ -94,7 +94,7 @@ class ControllerWebhook:
             after = held_controllers.replica_set(before, made, workload, hold, others)
             is_older = after["spec"]["template"] != made["spec"]["template"]
             return made if is_older and await self._has_started(workload, "") else after
-        if held_controllers.is_surge(made, owned):
+        if kind.is_per_node and held_controllers.is_surge(made, owned):
             return None
         is_replaced = held_controllers.is_replaced(made, workload, hold, owned)
         if (

@@ -96,11 +96,11 @@ def may_delete(pod: Object, workload: Object, node: Node | None) -> bool:
     is that of a DaemonSet's pod, or None if it is gone."""
     if has_ended(pod):
         return True
-    spec = workload["spec"]
-    if kind_named(workload["kind"]).is_ordered:
-        return _index(pod, workload) not in range(spec.get("replicas", 1))
-    # Taints are no reason. NoSchedule leaves the pod, and for NoExecute Kubernetes evicts it.
-    return node is None or not selects(spec["template"]["spec"], node)
+    spec, kind = workload["spec"], kind_named(workload["kind"])
+    if kind.is_per_node:
+        # Taints are no reason. NoSchedule leaves the pod, and for NoExecute Kubernetes evicts it.
+        return node is None or not selects(spec["template"]["spec"], node)
+    return kind.is_ordered and _index(pod, workload) not in range(spec.get("replicas", 1))
 
 
 def has_ended(pod: Object) -> bool:

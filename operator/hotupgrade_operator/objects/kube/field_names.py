@@ -4,6 +4,7 @@ import sys
 from collections.abc import Iterator
 
 from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.kube.workload_kind import KIND_NAMES
 
 # The fields whose own fields are listed too, and their types.
 TYPES = {
@@ -13,10 +14,7 @@ TYPES = {
     "StatefulSetUpdateStrategy.rollingUpdate": "RollingUpdateStatefulSetStrategy",
     "DaemonSetSpec.updateStrategy": "DaemonSetUpdateStrategy",
     "DaemonSetUpdateStrategy.rollingUpdate": "RollingUpdateDaemonSet",
-    "DeploymentSpec.template": "PodTemplateSpec",
-    "StatefulSetSpec.template": "PodTemplateSpec",
-    "DaemonSetSpec.template": "PodTemplateSpec",
-    "ReplicaSetSpec.template": "PodTemplateSpec",
+    **{f"{kind}Spec.template": "PodTemplateSpec" for kind in KIND_NAMES},
     "PodTemplateSpec.spec": "PodSpec",
     "PodSpec.containers": "Container",
     "PodSpec.initContainers": "Container",

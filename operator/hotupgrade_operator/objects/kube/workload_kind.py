@@ -1,7 +1,7 @@
 """Lists the kinds of workloads, each as the properties of its controller.
 
-Decisions ask for a property, and never compare a kind's name. So the code of a further kind is its
-row in KINDS. The chart has such a row too, in _workloads.tpl.
+Decisions ask for a property, and never compare a kind's name. So a further kind is a row in KINDS,
+in the chart's _workloads.tpl, and in release/delivery/checks/fields.py.
 """
 
 from dataclasses import dataclass
@@ -33,6 +33,7 @@ class WorkloadKind:
     default_unavailable: int | str = 1
     rounds_unavailable_up: bool = False
     has_replica_sets: bool = False  # one keeps each whole template, and creates its pods
+    names_revisions: bool = False  # its status and pods have a ControllerRevision's whole name
     # Deploy tools read a failure from its condition Progressing, or from the state of its pods.
     has_progress_deadline: bool = False
     fails_with_crashing_pod: bool = False
@@ -64,6 +65,7 @@ KINDS = (
         short_name="sts",
         is_ordered=True,
         rolls_out=True,
+        names_revisions=True,
         fails_with_crashing_pod=True,
     ),
     WorkloadKind(

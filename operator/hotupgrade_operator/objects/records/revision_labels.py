@@ -86,7 +86,7 @@ def _is_lost(pod: Object) -> bool:
 
 def label_of(workload: Object, revision: Object) -> str:
     meta = revision["metadata"]
-    if kind_named(workload["kind"]).is_ordered:
+    if kind_named(workload["kind"]).names_revisions:
         return str(meta["name"])
     return str((meta.get("labels") or {}).get(REVISION_HASH, ""))
 

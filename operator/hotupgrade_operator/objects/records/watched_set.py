@@ -70,10 +70,10 @@ def goes_back(hold: Hold) -> bool:
 def _is_first(before: Object, after: Object) -> bool:
     """Returns whether this is the first status with the held template. A DaemonSet shows that only
     by its pods, which all become old ones."""
-    if kind_named(after["kind"]).is_per_node:
-        is_new = has_old_pods(after) or not _has_status(before)
-    else:
+    if kind_named(after["kind"]).names_revisions:
         is_new = _update_revision(before) != _update_revision(after)
+    else:
+        is_new = has_old_pods(after) or not _has_status(before)
     return is_new and not has_old_pods(before)
 
 

@@ -74,6 +74,10 @@ def test_a_set_deletes_pods_for_other_reasons_than_the_rollout():
     assert rules.may_delete(pod(), {**HELD, "kind": "DaemonSet"}, None)
 
 
+def test_a_kind_without_ordinals_is_not_taken_for_one_with_a_pod_on_each_node():
+    assert not rules.may_delete(pod(), {**HELD, "kind": "CloneSet"}, None)
+
+
 def affinity(*terms):
     required = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": terms}}
     return {"affinity": {"nodeAffinity": required}}
