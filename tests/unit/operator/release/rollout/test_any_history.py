@@ -168,7 +168,7 @@ class Histories(RuleBasedStateMachine):
         first_step = seen.spec.strategy.steps == CANARY and not self.promoted
         begun = [a for a in made.actions if isinstance(a, StartUpgrade) and a.hold]
         if first_step and begun:
-            assert made.count(*STARTED) + len(begun) == 1
+            assert made.standings.number(*STARTED) + len(begun) == 1
 
     @invariant()
     def no_agent_is_told_the_same_twice(self) -> None:
