@@ -9,7 +9,7 @@ import pytest
 
 from hotupgrade_api.init_run import container_name
 from tests.functional.agent.app_pod import QUICK, serves
-from tests.functional.launcher_process import go_server, launcher_binary, until
+from tests.functional.launcher_process import go_server, launcher_binary, listens, until
 
 
 class Kubelet:
@@ -207,4 +207,6 @@ def test_container_that_restarts_during_a_migration_waits_for_it(
     assert has_no_process(pod)
     (pod.directory / "go").touch()
     until("the gap has ended", lambda: not (pod.store / "gap.json").exists())
+    # A new container knows no address to wait for. As for the kubelet, only a probe would tell.
+    until("it listens", lambda: listens("127.0.0.1", pod.app_port))
     assert serves(pod)[0] == version
