@@ -462,6 +462,11 @@ FOUND = (
         "DaemonSet 2 stateless Path: good serving +2 undo +0 restore +2 delete-hotupgrade / 1597",
     ),
     found(
+        "restored-hold-outlasts-a-hotupgrade-that-is-deleted-in-its-first-reconcile",
+        "StatefulSet 1 migration Image quota digests: good starting +4 restore +0 kill-twin +1"
+        " delete-hotupgrade / 1143 miss-webhook 39",
+    ),
+    found(
         "controller-counts-on-a-pod-that-withdraws-without-an-operator",
         "DaemonSet 3 stateless Image: good serving +4 kill-operator +0 release +0.3 release /"
         " 9704 kill-before-write 9",

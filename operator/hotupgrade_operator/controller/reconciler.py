@@ -122,6 +122,7 @@ class Reconciler:
         now, version = clock.now(), resource.metadata.resource_version
         if is_second(observed):
             return await self._report_second(observed, version, now)
+        self._executor.note_existing(observed.key, observed.workload.uid)
         # 2. Decide.
         wanted = await self._find_wanted(observed, now)
         plan = await self._network.prepare(wanted, make_plan(wanted, views))

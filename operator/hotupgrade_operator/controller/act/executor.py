@@ -77,7 +77,6 @@ class Executor:
         """Returns whether every agent is idle or watched afterwards. `addresses` has the agents by
         pod name, and `poller` learns their answers. Raises nothing, because an action that failed
         is planned again from the next observation."""
-        self._orphans.note(wanted.seen.key, wanted.seen.workload.uid)
         published = {each.pod.uid for each in stages.labels}
         self._give_up_labels({pod.uid for pod in wanted.pods} - published)
         for patch in (*stages.autoscalers, *stages.routes):
@@ -173,6 +172,11 @@ class Executor:
         for uid in self._revisions.keys() & pods:
             del self._revisions[uid]
             self._pods.report_label(uid)
+
+    def note_existing(self, hot_upgrade: ObjectKey, workload_uid: str) -> None:
+        """Call it before the first write of a reconcile, which fails after a deletion. `clean_up`
+        would take that HotUpgrade for one that is still to be restored."""
+        self._orphans.note(hot_upgrade, workload_uid)
 
     async def clean_up(self, namespace: str, name: str) -> bool | None:
         """Restores the autoscalers, routes and pods of a deleted HotUpgrade. Returns whether
