@@ -462,6 +462,11 @@ FOUND = (
         "DaemonSet 2 stateless Path: good serving +2 undo +0 restore +2 delete-hotupgrade / 1597",
     ),
     found(
+        "first-pod-with-the-image-of-the-same-apply-lacks-the-version-that-rolls",
+        "Deployment 2 stateless Path quota named repositories url fallback: good set +1 other-image"
+        " / 4566 false-error 27 false-error 3 kill-after-write 3",
+    ),
+    found(
         "restored-hold-outlasts-a-hotupgrade-that-is-deleted-in-its-first-reconcile",
         "StatefulSet 1 migration Image quota digests: good starting +4 restore +0 kill-twin +1"
         " delete-hotupgrade / 1143 miss-webhook 39",

@@ -29,6 +29,7 @@ from hotupgrade_operator.objects.records.data_version import DataVersion
 from hotupgrade_operator.objects.records.hold import HoldState
 from hotupgrade_operator.release.delivery.data.data_versions import DataVersions
 from hotupgrade_operator.release.delivery.data.named_version import may_apply
+from hotupgrade_operator.release.delivery.replace.rolling import token_of_fallback
 from hotupgrade_operator.release.model import revisions
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.image_source import follows_workload, name_with_digest
@@ -97,8 +98,9 @@ def lost_version(
     if found is None or found.artifact is None:
         return None
     # A restored status lists the version of a fallback before it knows that the fallback goes on.
-    known, is_rolled = entry(memory, found.revision), record.token and found is record.touched
-    if known and (known.result or not is_rolled):
+    # Once it does, it knows better than the record which image the version is for.
+    lacks_fallback = found is record.touched and record.token not in ("", token_of_fallback(memory))
+    if (known := entry(memory, found.revision)) and (known.result or not lacks_fallback):
         return None
     applies = not image or may_apply(found.base, image, superseded=record.superseded)
     return found if applies else None
