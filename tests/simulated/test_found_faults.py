@@ -462,6 +462,11 @@ FOUND = (
         "DaemonSet 2 stateless Path: good serving +2 undo +0 restore +2 delete-hotupgrade / 1597",
     ),
     found(
+        "late-permit-to-withdraw-lets-a-second-pod-stop",
+        "DaemonSet 5 stateless Image: unconfigured starting +4 kill-kubelet +0 kill-kubelet +0.6"
+        " undo / 354 slow-agents 20 kill-after-write 48",
+    ),
+    found(
         "first-pod-with-the-image-of-the-same-apply-lacks-the-version-that-rolls",
         "Deployment 2 stateless Path quota named repositories url fallback: good set +1 other-image"
         " / 4566 false-error 27 false-error 3 kill-after-write 3",

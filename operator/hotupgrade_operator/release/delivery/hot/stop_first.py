@@ -169,14 +169,14 @@ def _is_staged(wanted: Wanted, so_far: PlanSoFar, pod: AssessedPod) -> bool:
 def _may_stop_out_of_turn(wanted: Wanted, pod: AssessedPod) -> bool:
     """An unready pod serves nobody, but a StatefulSet's may still vote. That one may stop only if
     it was unready before this attempt, with a version that never became stable. Another pod with
-    the stable version first gets time to recover, or a brief fault could stop all pods at once."""
+    the stable version first gets time to recover, or a brief fault could stop all pods at once.
+    So does one that has withdrawn: its permit may have come after another pod got the turn."""
     if pod.ready:
         return False
     is_unproven = pod.committed_revision != stable_target(wanted.memory, pod).revision
     if wanted.delivery.rules.is_ordered:
         return is_unproven and is_before(pod.unready_since, wanted.memory.upgrade_started_at)
-    is_lasting = not is_briefly_unready(pod, wanted.now)
-    return is_unproven or is_lasting or pod.has_permit(Permit.WITHDRAW)
+    return is_unproven or not is_briefly_unready(pod, wanted.now)
 
 
 def _next_permit(pod: AssessedPod, available: Collection[str], now: datetime) -> Permit:
