@@ -252,7 +252,8 @@ class Player:
             version = self._newest = self._newest + 1
             answer = self.goal.answer._replace(version=version)
             self.goal = replace(self.goal, answer=answer, flaw=Flaw.GOOD)
-            self._named.version, self._image_flaw = 0, Flaw.GOOD
+            self._named.supersede()
+            self._image_flaw = Flaw.GOOD
         elif not self._names_versions:
             return
         image = self._stage.image(self._shape, version, Flaw.GOOD)
@@ -289,6 +290,9 @@ class Player:
             self._apply()
 
     def _undo(self) -> None:
+        if self._enabled and self._named.superseded == self._arrived:
+            self._note("the HotUpgrade names that version already, so its apply changes nothing")
+            return
         if self._arrived_flaw.recovers:  # it fails again in a new pod, and is then rolled back
             self.goal = self.goal.after(self.site.answers())
         self._set_image(self._arrived_flaw, self._arrived)
