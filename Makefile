@@ -1,5 +1,7 @@
 # Each target is one command that you can also run without make.
-PYTHON ?= python3
+# The CEL library has no build for a later Python than that of .python-version. The demo and the plugin can do without it.
+PINNED_PYTHON := $(file <.python-version)
+PYTHON ?= $(if $(shell command -v python$(PINNED_PYTHON)),python$(PINNED_PYTHON),python3)
 VENV := .venv
 BIN := $(VENV)/bin
 # Without the test cluster's builds of Kubernetes and Istio, which are too large to check.
@@ -30,7 +32,7 @@ help-all:  ## lists all targets
 
 INSTALL := pip install --quiet --disable-pip-version-check --constraint constraints.txt --editable
 
-$(VENV)/stamp: pyproject.toml constraints.txt api/hotupgrade_api/program_version.py
+$(VENV)/stamp: .python-version pyproject.toml constraints.txt api/hotupgrade_api/program_version.py
 	$(PYTHON) -m venv --clear $(VENV)
 	$(BIN)/$(INSTALL) '.[dev]'
 	touch $@
@@ -52,7 +54,7 @@ demo-windows: packages-windows $(VENV)/stamp  ## shows the launcher for Windows,
 	$(BIN)/python -m tests.functional.launcher.windows.demo
 
 .demo/stamp: pyproject.toml constraints.txt
-	$(PYTHON) -m venv .demo
+	$(PYTHON) -m venv --clear .demo
 	.demo/bin/$(INSTALL) '.$(if $(shell command -v go),,[demo])'
 	touch $@
 
@@ -70,7 +72,7 @@ lint-python: $(VENV)/stamp  ## checks style, types and imports; the plugin's typ
 	$(call MYPY,source) api operator/hotupgrade_operator sidecar/hotupgrade_agent sidecar/hotupgrade_demo cli deploy bench tools
 	$(call MYPY,macos) --platform darwin cli
 	$(call MYPY,windows) --platform win32 cli
-	cd examples/chat && $(call MYPY,chat) --strict --python-version 3.11 *.py ../web/*.py ../migration/*.py
+	cd examples/chat && $(call MYPY,chat) --strict *.py ../web/*.py ../migration/*.py
 	$(BIN)/lint-imports
 
 FOR_WINDOWS := . ./cmd/... ./internal/windows/... ./internal/control/config ./internal/host/store hotupgrade.io/handoff/...
@@ -278,12 +280,7 @@ bench: $(VENV)/stamp  ## measures performance; the reports of all benchmarks go 
 bench-analysis: $(VENV)/stamp  ## counts found regressions and false alarms of an analysis, on simulated data
 	$(BIN)/python -m bench.analysis $(ARGS)
 
-.fleet/stamp: pyproject.toml constraints.txt
-	/usr/bin/python3 -m venv .fleet  # Debian's: see bench/fleet/operator.py
-	.fleet/bin/$(INSTALL) .
-	touch $@
-
-bench-fleet: cluster-build .fleet/stamp  ## measures the operator with up to 10,000 simulated pods; needs root. ARGS=--help
+bench-fleet: cluster-build  ## measures the operator with up to 10,000 simulated pods; needs root. ARGS=--help
 	$(BIN)/python -m bench.fleet $(ARGS)
 
 bench-releases: cluster-istio  ## compares releases of a Go service with rolling updates; needs root. ARGS=--help
@@ -371,7 +368,7 @@ dockerfiles: $(VENV)/stamp  ## builds the images without docker, on a local base
 
 # Resolves the images' dependencies with hashes, for the images' version of Python.
 LOCK := .newest/bin/uv pip compile --quiet --generate-hashes --no-annotate --custom-compile-command 'make constraints' --upgrade \
-  --python-version 3.11 --python-platform linux --constraint constraints.txt
+  --python-version $(PINNED_PYTHON) --python-platform linux --constraint constraints.txt
 constraints:  ## updates all Python dependencies; run the tests afterwards
 	$(PYTHON) -m venv --clear .newest
 	.newest/bin/pip install --quiet --disable-pip-version-check '.[demo,dev]'

@@ -30,11 +30,7 @@ from tests.functional.agent.app_pod import QUICK
 from tests.functional.agent.artifact_server import Artifacts
 from tests.functional.agent.mounted_secret import secret
 from tests.functional.launcher_process import free_port, go_server
-
-if sys.version_info >= (3, 14):
-    from compression import zstd
-else:
-    from backports import zstd
+from compression import zstd
 
 SETTLE_SECONDS = 3.0
 UPGRADES = 10

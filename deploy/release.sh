@@ -10,8 +10,8 @@ check() {
   need "cannot find go: install it from https://go.dev/dl/" command -v go
   need "cannot find helm: install it from https://helm.sh/docs/intro/install/" command -v helm
   need "cannot find sha256sum: install coreutils" command -v sha256sum
-  need "cannot run $PYTHON as Python 3.11 or later: name another with PYTHON=" \
-    "$PYTHON" -c 'import sys; sys.exit(sys.version_info < (3, 11))'
+  need "cannot run $PYTHON as Python 3.14 or later: name another with PYTHON=" \
+    "$PYTHON" -c 'import sys; sys.exit(sys.version_info < (3, 14))'
   need "$PYTHON has no pip: install it (python3-pip in Debian), or name another with PYTHON=" "$PYTHON" -m pip --version
   [ -z "${COSIGN_KEY:-}" ] || need "cannot find cosign: install it, or leave COSIGN_KEY empty" command -v cosign
   case $BUILDER in

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.cluster.cache import cached, digest
-from tests.cluster.images import debian, names
+from tests.cluster.images import debian, interpreter, names
 
 ROOT = Path(__file__).resolve().parents[1]
 BASE = "localhost/base:1"
@@ -96,8 +96,8 @@ def _local_options() -> list[str]:
 @contextmanager
 def _buildah() -> Iterator[Buildah]:
     """As with any builder, the layers whose input has not changed come from a cache."""
-    base = debian.with_pip().file
-    buildah = Buildah(cached("buildah", digest(str(base), *_go_env("GOVERSION")), lambda _: None))
+    base = [str(layer.file) for layer in debian.with_python()]
+    buildah = Buildah(cached("buildah", digest(*base, *_go_env("GOVERSION")), lambda _: None))
     with (buildah.store / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # another checkout may build, too
         try:
@@ -108,10 +108,11 @@ def _buildah() -> Iterator[Buildah]:
             buildah.clean()
 
 
-def _make_base(buildah: Buildah, files: Path) -> None:
+def _make_base(buildah: Buildah, layers: Sequence[str]) -> None:
     container = buildah("from", "scratch")
-    buildah("add", "--quiet", container, str(files), "/")
-    for bytecode in Path(buildah("mount", container)).glob("usr/lib/python3*/**/__pycache__"):
+    for layer in layers:
+        buildah("add", "--quiet", container, layer, "/")
+    for bytecode in Path(buildah("mount", container), interpreter.LIBRARY).rglob("__pycache__"):
         shutil.rmtree(bytecode)  # the official images have none
     buildah("config", "--env", f"PATH={PATH}", container)
     buildah("commit", "--quiet", "--rm", container, BASE)

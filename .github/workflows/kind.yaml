@@ -15,6 +15,10 @@ jobs:
     - uses: actions/setup-go@v5
       with:
         go-version-file: sidecar/launcher/go.mod
+    - uses: actions/setup-python@v6
+      with:
+        python-version-file: .python-version
+    - uses: mamba-org/setup-micromamba@v2
     - uses: azure/setup-helm@v4
     - uses: helm/kind-action@v1
       with:

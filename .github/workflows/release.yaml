@@ -15,6 +15,9 @@ jobs:
     - uses: actions/setup-go@v5
       with:
         go-version-file: sidecar/launcher/go.mod
+    - uses: actions/setup-python@v6
+      with:
+        python-version-file: .python-version
     - uses: azure/setup-helm@v4
     - uses: sigstore/cosign-installer@v4.0.0
     - uses: docker/setup-qemu-action@v3

@@ -18,6 +18,10 @@ jobs:
     - uses: actions/setup-go@v5
       with:
         go-version-file: sidecar/launcher/go.mod
+    - uses: actions/setup-python@v6
+      with:
+        python-version-file: .python-version
+    - uses: mamba-org/setup-micromamba@v2
     - name: make ${{ matrix.target }}
       env:
         TARGET: ${{ matrix.target }}

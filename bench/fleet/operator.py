@@ -7,15 +7,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 
-from bench.processes import ROOT
 from hotupgrade_operator.runtime.settings import PREFIX
-
-IMAGE_PYTHON = ROOT / ".fleet" / "bin" / "python"  # made by `make bench-fleet`
-
-
-def _interpreter() -> str:
-    """Debian's Python is built with optimizations, as that of the image. Many others are not."""
-    return str(IMAGE_PYTHON) if IMAGE_PYTHON.exists() else sys.executable
 
 
 class Operator:
@@ -32,7 +24,7 @@ class Operator:
         self._process: asyncio.subprocess.Process | None = None
 
     async def start(self) -> None:
-        command = (_interpreter(), "-m", "hotupgrade_operator.main")
+        command = (sys.executable, "-m", "hotupgrade_operator.main")
         with self._log.open("ab") as log:
             self._process = await asyncio.create_subprocess_exec(
                 *command, env=self._environment, stdout=log, stderr=log

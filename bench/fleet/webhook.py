@@ -20,10 +20,7 @@ class Webhook:
         self._url = f"https://127.0.0.1:{port}{PATH}"
         self._context = ssl.create_default_context(cadata=ca_bundle)
         # As API servers prefer. The system's default may take much more of the operator's time.
-        try:
-            self._context.set_ecdh_curve("X25519")
-        except ssl.SSLError:  # Debian's Python knows only NIST's curves by name
-            self._context.set_ecdh_curve("prime256v1")
+        self._context.set_ecdh_curve("X25519")
 
     async def inject(self, session: aiohttp.ClientSession, pod: Object) -> Object:
         """The pod with its patch. Unchanged if there is no answer in time: its failurePolicy is

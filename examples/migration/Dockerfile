@@ -1,4 +1,4 @@
-FROM docker.io/library/python:3.11-slim-bookworm
+FROM docker.io/library/python:3.14-slim-bookworm
 WORKDIR /app
 COPY notes.py ./
 ARG VERSION=v1

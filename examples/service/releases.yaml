@@ -12,7 +12,7 @@ spec:
       terminationGracePeriodSeconds: 1
       containers:
       - name: server
-        image: docker.io/library/python:3.11-slim-bookworm
+        image: docker.io/library/python:3.14-slim-bookworm
         command: [python3, -m, http.server, --directory, /files, "8080"]
         readinessProbe:
           tcpSocket: {port: 8080}

@@ -9,7 +9,7 @@ spec:
   terminationGracePeriodSeconds: 1
   containers:
   - name: users
-    image: docker.io/library/python:3.11-slim-bookworm
+    image: docker.io/library/python:3.14-slim-bookworm
     command:
     - python3
     - -uc

@@ -17,7 +17,8 @@ def programs(package: str) -> Path:
 
 
 def installed(name: str, *pinned: str) -> Path:
-    """The folder with the programs of packages, each as NAME=VERSION. Raises CannotStart."""
+    """The folder with the programs of packages, each as NAME=VERSION. Options for micromamba may
+    be among them. Raises CannotStart."""
 
     def install(target: Path) -> None:
         if not shutil.which("micromamba"):

@@ -17,11 +17,7 @@ ROOT = Path(__file__).resolve().parents[2]
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())
 DOCKERFILES = sorted(path.name for path in (ROOT / "deploy").glob("Dockerfile.*"))
 # The distribution that brings a module, where its name is another.
-DISTRIBUTIONS = {
-    "prometheus_client": "prometheus-client",
-    "backports": "backports.zstd",
-    "compression": "backports.zstd",  # the standard library's from Python 3.14 on
-}
+DISTRIBUTIONS = {"prometheus_client": "prometheus-client"}
 
 
 def text(dockerfile: str) -> str:

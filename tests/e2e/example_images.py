@@ -27,7 +27,7 @@ PUBLIC = {
     "library/postgres": ("15.13-bookworm", "15.14-bookworm"),
     "library/redis": ("7.4-bookworm",),
 }
-PYTHON = "library/python:3.11-slim-bookworm"
+PYTHON = "library/python:3.14-slim-bookworm"
 # As in the official image, the first start runs a temporary server on the Unix socket.
 POSTGRES_ENTRYPOINT = b"""#!/bin/bash -e
 if [ ! -s "$PGDATA/PG_VERSION" ]; then
@@ -104,7 +104,7 @@ def public_image(reference, folder):
     """folder: for its small layers."""
     name, tag = reference.rpartition("/")[2].split(":")
     if name == "python":
-        return Image(name, (debian.base(),), (), user="")
+        return Image(name, debian.with_python(), (), user="")
     (program,) = (each for each in PROGRAMS if each.name.lower().startswith(name))
     image = Image(name, program.base(Release.FIRST), (), user="")
     if name == "redis":

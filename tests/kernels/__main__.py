@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from tests.cluster.images import interpreter
 from tests.functional.launcher_process import CACHE, ROOT
 from tests.kernels import debian, guest, programs
 from tests.kernels.architectures import AMD64, ARM64, Architecture
@@ -69,7 +70,7 @@ def passes(kernel: Kernel, tests: Sequence[str]) -> bool:
     if architecture != AMD64:
         # The clock counts instructions, so a slow host lets no timeout expire.
         machine = guest.Machine(files, ("-m", "1536", "-icount", "shift=0"), 3600, None, ARM64)
-        python = "/usr/bin/python3"  # the guest's own, with the host's packages
+        python = interpreter.PROGRAM  # the guest's own, with the host's packages
         env["PYTHONPATH"] = f"{sysconfig.get_path('purelib')}:{ROOT / 'sidecar'}"
     with tempfile.TemporaryDirectory(dir=CACHE) as folder:
         env |= programs.build(architecture, Path(folder))

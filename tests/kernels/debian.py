@@ -11,6 +11,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from tests.cluster.cache import digest
+from tests.cluster.images import interpreter
 from tests.functional.launcher_process import CACHE
 from tests.kernels.architectures import AMD64, Architecture
 
@@ -23,7 +24,7 @@ MODULES = (
     *("tcp_diag", "udp_diag", "unix_diag"),  # a node loads these on demand
 )
 MODULE_FILE = re.compile(r"/kernel/(crypto|fs|lib|net|drivers/(block|virtio|net/veth)).*\.ko")
-# For a guest that cannot run the host's programs. Python 3.11 is the oldest that the tests support.
+# For a guest that cannot run the host's programs.
 PROGRAMS_RELEASE = "bookworm"
 PROGRAMS = ("busybox-static", "coreutils", "dash", "mount", "python3", "util-linux")
 
@@ -58,8 +59,10 @@ def programs_of(architecture: Architecture) -> Path:
         for part in (*work.glob("root/usr/*"), *work.glob("root/*bin"), work / "root/lib"):
             subprocess.run(["cp", "--archive", part, folder], check=True)
         compileall.compile_dir(folder / "lib/python3.11", quiet=2)  # the guest cannot store that
+        interpreter.copy_to(folder / "local", architecture.conda)
 
-    return _cached(f"programs-{architecture.name}-{digest(PROGRAMS_RELEASE, *PROGRAMS)}", fill)
+    key = digest(PROGRAMS_RELEASE, *PROGRAMS, interpreter.LIBRARY)
+    return _cached(f"programs-{architecture.name}-{key}", fill)
 
 
 def _cached(name: str, fill: Callable[[Path, Path], None]) -> Path:

@@ -25,11 +25,7 @@ from hotupgrade_agent.fetch.size_limit import SizeLimit
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.artifact import ArtifactFormat
-
-if sys.version_info >= (3, 14):
-    from compression import zstd
-else:
-    from backports import zstd
+from compression import zstd
 
 MOST_ENTRIES = 250_000
 MOST_DEPTH = 100  # folders in a path

@@ -26,7 +26,6 @@ MOST_REQUESTS = 10
 REDIRECTS = {301, 302, 303, 307, 308}  # as Go's client has it
 # Apps recognize a kubelet's probes by it, such as to omit them from their logs.
 USER_AGENT = "kube-probe/hotupgrade"
-OP_LEGACY_SERVER_CONNECT = 0x4  # openssl/ssl.h; in Python's ssl since 3.12
 
 
 async def get(
@@ -114,6 +113,6 @@ def unverified() -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     context.set_ciphers("DEFAULT:@SECLEVEL=0")
-    context.options |= OP_LEGACY_SERVER_CONNECT
+    context.options |= ssl.OP_LEGACY_SERVER_CONNECT
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     return context

@@ -42,7 +42,7 @@ def bases() -> list[Image]:
 
 
 def _python_base(part: str) -> tuple[Layer, ...]:
-    return debian.base(), python.dependencies(part)
+    return *debian.with_python(), python.dependencies(part)
 
 
 def operator(reference: str, root: Path = ROOT) -> Image:

@@ -6,20 +6,20 @@ from pathlib import Path
 
 from tests.cluster import versions
 from tests.cluster.cache import digest
+from tests.cluster.images import interpreter
 from tests.cluster.images.layer import Layer, cached_layer
 
 UNUSED = ("/usr/share/doc/*", "/usr/share/man/*", "/usr/share/locale/*", "/usr/share/info/*")
 
 
 def base() -> Layer:
-    """libstdc++6 is for the operator's CEL library. The Dockerfiles' base image has it, too."""
+    """Its Python is Debian's, for the apps of tests. libstdc++6 is for the operator's CEL library."""
     return with_packages("base", "python3", "ca-certificates", "libstdc++6")
 
 
-def with_pip() -> Layer:
-    """base() with pip and venv, as in the Dockerfiles' base image."""
-    packages = ("python3-pip", "python3-venv", "python-is-python3", "ca-certificates", "libstdc++6")
-    return with_packages("with-pip", *packages)
+def with_python() -> tuple[Layer, Layer]:
+    """Stands in for the Dockerfiles' base image."""
+    return base(), interpreter.layer()
 
 
 def nginx() -> Layer:

@@ -1,7 +1,5 @@
 """Layers with the project's Python dependencies, and with the project itself."""
 
-import compileall
-import py_compile
 import shutil
 import subprocess
 import sys
@@ -11,17 +9,18 @@ from pathlib import Path
 
 from tests.cluster import versions
 from tests.cluster.cache import digest, digest_of_files
+from tests.cluster.images import interpreter
 from tests.cluster.images.layer import Entry, Layer, cached_layer, program, tree, write_layer
 from tests.functional.launcher_process import ROOT, probe_binary
 
-PACKAGES = f"usr/local/lib/python{versions.PYTHON}/dist-packages"
+PACKAGES = f"{interpreter.LIBRARY}/site-packages"
 LAUNCHER = "usr/local/bin/hotupgrade-launcher"
 PROBE = "usr/local/bin/hotupgrade-probe"
 PACKAGES_OF = {
     "operator": (Path("api/hotupgrade_api"), Path("operator/hotupgrade_operator")),
     "agent": (Path("api/hotupgrade_api"), Path("sidecar/hotupgrade_agent")),
 }
-SCRIPT = "#!/usr/bin/python3 -s\nimport sys\nfrom {module} import main\nsys.exit(main())\n"
+SCRIPT = f"#!{interpreter.PROGRAM} -s\nimport sys\nfrom {{module}} import main\nsys.exit(main())\n"
 
 
 def requirements(part: str) -> list[str]:
@@ -43,7 +42,7 @@ def dependencies(part: str) -> Layer:
         where = ["--root-user-action=ignore", "--target", str(installed)]
         command = [*pip, *chosen, *where, "--constraint", str(constraints), *wanted]
         subprocess.run(command, check=True, stdout=sys.stderr)
-        _compile(installed)
+        interpreter.compile_ahead(installed)
         write_layer(target, tree(installed, PACKAGES))
         shutil.rmtree(installed)
 
@@ -65,7 +64,7 @@ def project(part: str, launcher: Path | None = None, root: Path = ROOT) -> Layer
             for folder in PACKAGES_OF[part]:
                 ignore = shutil.ignore_patterns("__pycache__")
                 shutil.copytree(root / folder, Path(copied) / folder.name, ignore=ignore)
-            _compile(Path(copied))
+            interpreter.compile_ahead(Path(copied))
             entries += tree(Path(copied), PACKAGES)
         write_layer(target, entries)
 
@@ -73,9 +72,3 @@ def project(part: str, launcher: Path | None = None, root: Path = ROOT) -> Layer
         digest_of_files(sources), *(each.name for each in programs.values()), script.content
     )
     return cached_layer(part, key, build)
-
-
-def _compile(folder: Path) -> None:
-    """Compiles ahead, because containers are read-only. Ignores dates, which the tar lacks."""
-    unchecked = py_compile.PycInvalidationMode.UNCHECKED_HASH
-    compileall.compile_dir(folder, quiet=2, stripdir=str(folder), invalidation_mode=unchecked)

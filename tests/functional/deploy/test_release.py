@@ -27,7 +27,7 @@ def make(folder, *arguments, **programs):
     ("settings", "programs", "messages"),
     [
         ((), {"python3": '[ "$2" != pip ]'}, ["python3 has no pip"]),
-        ((), {"python3": "[ $1 != -c ]"}, ["cannot run python3 as Python 3.11 or later"]),
+        ((), {"python3": "[ $1 != -c ]"}, ["cannot run python3 as Python 3.14 or later"]),
         ((), {"go": None, "helm": None}, ["cannot find go", "cannot find helm"]),
         ((), {"docker": "false"}, ["cannot build with docker"]),
         (("BUILDER=",), {}, ["BUILDER is ''"]),

@@ -99,7 +99,7 @@ async def test_login_plugin_is_heard_and_runs_again_when_its_token_expires(
 async def test_certificates_without_key_identifiers_are_accepted(
     plugin: Plugin, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Amazon EKS has such certificates. Python refuses them by default from 3.13 on."""
+    """Amazon EKS has such certificates. Python refuses them by default."""
     create = ssl.create_default_context
 
     def strict(**options: Any) -> ssl.SSLContext:

@@ -1,3 +1,3 @@
 module hotupgrade.io/tests/kubeletprobe
 
-go 1.24
+go 1.27.0

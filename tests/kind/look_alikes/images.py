@@ -145,7 +145,7 @@ def _registry() -> Image:
     storage = {"filesystem": {"rootdirectory": "/var/lib/registry"}}
     settings = json.dumps({"version": "0.1", "storage": storage, "http": {"addr": ":5000"}})
     layers = (
-        debian.with_pip(),
+        debian.base(),
         _programs("registry", packages.computer() / "usr/bin/docker-registry"),
         _files("registry", [Entry("etc/registry.yaml", settings.encode())]),
     )
@@ -163,10 +163,10 @@ def _builders() -> list[Image]:
 
     go = cached_layer("kind-go", digest((root / "VERSION").read_text()), write_go)
     variables = {**GO, "PATH": f"/usr/local/go/bin:{ENVIRONMENT['PATH']}"}
-    base, pip = debian.with_pip(), _files("pip", [Entry("etc/pip.conf", PIP.encode())])
+    base, pip = debian.with_python(), _files("pip", [Entry("etc/pip.conf", PIP.encode())])
     return [
-        Image("library/python:3.11-slim-bookworm", (base, pip), (), user=""),
-        Image("library/golang:1.26-bookworm", (base, go), (), user="", environment=variables),
+        Image("library/python:3.14-slim-bookworm", (*base, pip), (), user=""),
+        Image("library/golang:1.27-bookworm", (*base, go), (), user="", environment=variables),
     ]
 
 

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from backports import zstd
+from compression import zstd
 
 from hotupgrade_agent.fetch import archive
 from hotupgrade_agent.fetch.size_limit import SizeLimit

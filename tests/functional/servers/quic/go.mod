@@ -1,6 +1,6 @@
 module hotupgrade.io/tests/quic
 
-go 1.26.0
+go 1.27.0
 
 require github.com/quic-go/quic-go v0.65.0
 

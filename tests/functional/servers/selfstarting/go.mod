@@ -1,5 +1,5 @@
 module hotupgrade.io/tests/selfstarting
 
-go 1.26
+go 1.27.0
 
 require github.com/cloudflare/tableflip v1.2.3
