@@ -10,6 +10,7 @@ import sys
 import tarfile
 import tempfile
 import time
+from compression import zstd
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from itertools import cycle
@@ -30,7 +31,6 @@ from tests.functional.agent.app_pod import QUICK
 from tests.functional.agent.artifact_server import Artifacts
 from tests.functional.agent.mounted_secret import secret
 from tests.functional.launcher_process import free_port, go_server
-from compression import zstd
 
 SETTLE_SECONDS = 3.0
 UPGRADES = 10

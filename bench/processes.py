@@ -160,7 +160,7 @@ class Memory:
 
 
 def larger(one: Memory, other: Memory) -> Memory:
-    return Memory(*map(max, astuple(one), astuple(other)))
+    return Memory(*map(max, astuple(one), astuple(other), strict=True))
 
 
 def memory(pids: Iterable[int]) -> Memory:

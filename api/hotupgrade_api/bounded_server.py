@@ -49,7 +49,7 @@ async def _first_byte(connection: socket.socket, seconds: float) -> None:
     try:
         async with asyncio.timeout(seconds):
             await readable.wait()
-    except (TimeoutError, asyncio.CancelledError):
+    except TimeoutError, asyncio.CancelledError:
         loop.remove_reader(connection)
         connection.close()
         raise
@@ -135,7 +135,7 @@ class BoundedServer:
         """Returns whether there was a connection."""
         try:
             accepted, (host, *_) = listener.accept()
-        except (BlockingIOError, InterruptedError, ConnectionAbortedError):
+        except BlockingIOError, InterruptedError, ConnectionAbortedError:
             return False
         except OSError as error:
             log.warning("cannot accept a connection: %s", error)

@@ -28,7 +28,7 @@ class HttpUrl:
     target: str  # path and query, for the request's first line
 
     @classmethod
-    def parse(cls, text: str) -> "HttpUrl":
+    def parse(cls, text: str) -> HttpUrl:
         """Raises ValueError without the text, which may contain a password."""
         parts = PARTS.match(text)
         if parts is None:
@@ -65,7 +65,7 @@ class HttpUrl:
         """Without credentials and query."""
         return f"{self.scheme}://{self.authority}{self.target.partition('?')[0]}"
 
-    def redirected(self, location: str) -> "HttpUrl":
+    def redirected(self, location: str) -> HttpUrl:
         """The URL after a redirect with this Location (RFC 9110, section 10.2.2). Raises
         ValueError."""
         if re.match(r"[a-z][a-z0-9+.-]*:", location, re.IGNORECASE):

@@ -3,7 +3,6 @@ server accepts 10,000. No type of this project is deeper than MOST_LEVELS."""
 
 import re
 from collections.abc import Iterator
-from typing import TypeVar
 
 import msgspec
 
@@ -12,15 +11,12 @@ MOST_LEVELS = 100
 # the time proportional to the length.
 _TOKEN = re.compile(rb'"(?:[^"\\]++|\\.)*+"?+|[\[{]++|[\]}]++', re.DOTALL)
 
-T = TypeVar("T")
-Default = TypeVar("Default")
-
 
 class TooDeep(msgspec.DecodeError):
     """The JSON is nested too deeply to be decoded."""
 
 
-def decode(raw: bytes | str | msgspec.Raw, kind: type[T]) -> T:
+def decode[T](raw: bytes | str | msgspec.Raw, kind: type[T]) -> T:
     """Raises only msgspec.DecodeError."""
     try:
         return msgspec.json.decode(raw, type=kind)
@@ -28,7 +24,9 @@ def decode(raw: bytes | str | msgspec.Raw, kind: type[T]) -> T:
         raise TooDeep("JSON is nested too deeply") from None
 
 
-def decode_or(raw: bytes | str | msgspec.Raw, kind: type[T], default: Default) -> T | Default:
+def decode_or[T, Default](
+    raw: bytes | str | msgspec.Raw, kind: type[T], default: Default
+) -> T | Default:
     """Returns the default if the JSON is empty or damaged, as that of an annotation may be."""
     try:
         return decode(raw, kind)
@@ -36,7 +34,7 @@ def decode_or(raw: bytes | str | msgspec.Raw, kind: type[T], default: Default) -
         return default
 
 
-def decode_shared(raw: bytes, kind: type[T]) -> T:
+def decode_shared[T](raw: bytes, kind: type[T]) -> T:
     """For a list of objects from several users: deep values of one object are removed, so that the
     others can be read. Takes up to half a second for a megabyte. Raises msgspec.DecodeError."""
     try:

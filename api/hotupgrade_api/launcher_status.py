@@ -205,7 +205,7 @@ class Base(Wire, frozen=True, kw_only=True):
     sha256: Annotated[str, msgspec.Meta(max_length=64)] = ""
     program: Annotated[str, msgspec.Meta(max_length=65 * MOST_ARCHITECTURES)] = ""
 
-    def has_program_of(self, made_for: "Base") -> bool:
+    def has_program_of(self, made_for: Base) -> bool:
         """Returns whether a container with this base certainly has the program that a revision was
         made for, whatever its image is called. The launcher's Supersedes agrees."""
         programs = made_for.program.split()
@@ -214,7 +214,7 @@ class Base(Wire, frozen=True, kw_only=True):
         # No named version has run here. Without `sha256`, made_for.program may be that of a shell.
         return bool(made_for.sha256 and self.sha256) and self.sha256 in programs
 
-    def is_other_image(self, made_for: "Base | None") -> bool:
+    def is_other_image(self, made_for: Base | None) -> bool:
         """Returns whether its image is known to be another one, and may have another program."""
         if made_for is None or self.has_program_of(made_for):
             return False

@@ -6,7 +6,6 @@ paragraph separators, lone surrogates, and the marks that change the direction o
 """
 
 import re
-from typing import TypeVar
 
 import msgspec
 
@@ -15,8 +14,6 @@ from hotupgrade_api.http_url import without_secrets
 _CONTROL = "\x00-\x09\x0b-\x1f\x7f-\x9f\u2028\u2029\u202a-\u202e\u2066-\u2069\ud800-\udfff"
 _OF_LINES = re.compile(f"[{_CONTROL}]")
 _OF_ONE_LINE = re.compile(f"[{_CONTROL}\n]")
-
-T = TypeVar("T")
 
 
 def one_line(text: str) -> str:
@@ -39,7 +36,7 @@ def json_lines(text: str) -> str:
     return _OF_LINES.sub(lambda found: f"\\u{ord(found.group()):04x}", text)
 
 
-def shown(value: T) -> T:
+def shown[T](value: T) -> T:
     """The same value with each text in it as one line."""
     made: object = value
     if isinstance(value, str):

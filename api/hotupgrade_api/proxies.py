@@ -23,7 +23,7 @@ class Proxies:
     no_proxy: str = ""
 
     @classmethod
-    def from_environment(cls, env: Mapping[str, str]) -> "Proxies":
+    def from_environment(cls, env: Mapping[str, str]) -> Proxies:
         """The names may be in upper or lower case."""
         found = [env.get(n) or env.get(n.lower(), "") for n in (HTTP_PROXY, HTTPS_PROXY, NO_PROXY)]
         return cls(*(text.strip() for text in found))

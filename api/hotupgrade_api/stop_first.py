@@ -32,7 +32,7 @@ class Permit(StrEnum):
     STOP = "stop"
     START = "start"
 
-    def includes(self, other: "Permit") -> bool:
+    def includes(self, other: Permit) -> bool:
         order = list(Permit)
         return order.index(self) >= order.index(other)
 
@@ -77,7 +77,7 @@ class StopProgress(Wire, frozen=True, kw_only=True):
     others_serve: bool = False
     left_at: UnixSeconds = 0.0
 
-    def continued(self, permit: Permit, now: float) -> "StopProgress":
+    def continued(self, permit: Permit, now: float) -> StopProgress:
         """The beginning of an upgrade that follows this one while no process serves."""
         gap = {"gap_since": self.gap_since or now, "started": False, "gap_ms": 0.0, "waited": 0}
         return msgspec.structs.replace(self, permit=permit, **gap)

@@ -66,7 +66,7 @@ class WatchedList(ABC):
         """Yields the objects of each page, and the version of the list."""
 
     @abstractmethod
-    def changes(self, version: str) -> AsyncGenerator[Change, None]:
+    def changes(self, version: str) -> AsyncGenerator[Change]:
         """Yields those since that version, until the server ends the watch."""
 
     @abstractmethod

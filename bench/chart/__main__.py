@@ -9,7 +9,7 @@ import subprocess
 import sys
 from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from bench.chart import table
 from bench.chart.installation import CannotMeasure, Installation
@@ -22,14 +22,13 @@ from tests.e2e.namespace import OPERATOR_NAMESPACE
 from tests.e2e.release import install
 
 OPERATOR = "app.kubernetes.io/part-of=hotupgrade,app.kubernetes.io/component=operator"
-Figures_co = TypeVar("Figures_co", covariant=True)
 
 
-class Way(Protocol[Figures_co]):
+class Way[Figures](Protocol):
     @property
     def copy(self) -> Installation: ...
     def prepare(self) -> None: ...
-    def measure(self) -> Figures_co: ...
+    def measure(self) -> Figures: ...
     def finish(self) -> None: ...
 
 
@@ -75,7 +74,7 @@ def measure(options: Options, client_image: str) -> tuple[str, bool]:
     own = OwnRestart(copy("own"))
     left: list[Way[object]] = [hot, plain] if options.broken else [hot, plain, own]
 
-    def figures(way: Way[Figures_co], prepared: Future[None]) -> Figures_co | None:
+    def figures[Figures](way: Way[Figures], prepared: Future[None]) -> Figures | None:
         try:
             prepared.result()
             found = way.measure()

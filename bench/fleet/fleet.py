@@ -7,7 +7,6 @@ from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
 
 import aiohttp
 
@@ -26,7 +25,6 @@ CONCURRENT = 50  # pods that are created at a time
 # The operator has to see so many pods before others are created: the demo's API server keeps only
 # the last changes for a watch.
 STEP = 1_000
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -152,7 +150,7 @@ async def _seen(fleet: Fleet, pods: int) -> bool:
     return found >= pods
 
 
-async def concurrently(call: Callable[[T], Awaitable[None]], arguments: Iterable[T]) -> None:
+async def concurrently[T](call: Callable[[T], Awaitable[None]], arguments: Iterable[T]) -> None:
     """CONCURRENT calls at a time."""
     left = iter(arguments)
 

@@ -56,7 +56,8 @@ def render(found: Found, starved: Starved, when: str) -> str:
 
 The operator is the real one, and one program simulates the agents of all pods. Up to
 {MOST_KUBERNETES:,} pods, the API server is a real one with etcd; above that, it is the one of
-`make demo`. All of them share the machine. The operator runs with the defaults of OpenSSL, as in its image.
+`make demo`. All of them share the machine. The operator runs with the defaults of OpenSSL, as
+in its image.
 
 Each agent fetches for {FETCH_SECONDS:g} s, starts the new version within {START_SECONDS:g} s, and
 has a rollback window of {WINDOW_SECONDS} s. This is the agents' own time.

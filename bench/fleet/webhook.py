@@ -35,7 +35,7 @@ class Webhook:
                 timeout=aiohttp.ClientTimeout(total=TIMEOUT_SECONDS, ceil_threshold=math.inf),
             ) as answer:
                 response = (await answer.json())["response"]
-        except (aiohttp.ClientError, TimeoutError):
+        except aiohttp.ClientError, TimeoutError:
             return pod
         for operation in json.loads(base64.b64decode(response.get("patch", "W10="))):
             _, half, field = operation["path"].split("/")  # such as /spec/containers

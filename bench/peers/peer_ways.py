@@ -99,7 +99,7 @@ class EnvoyHotRestart:
         try:
             with urllib.request.urlopen(f"http://127.0.0.1:{self.admin}/ready", timeout=5):
                 return True
-        except (urllib.error.URLError, OSError):
+        except urllib.error.URLError, OSError:
             return False
 
 

@@ -39,7 +39,7 @@ class Measurement:
         is_long = self.start_seconds or self.until_green or self.workload.has_sidecars
         return is_small and not is_long and self.way != SURGE
 
-    def rolled(self, way: str) -> "Measurement":
+    def rolled(self, way: str) -> Measurement:
         """The same as a rolling update. That does not notice a pool, so it is measured once."""
         return replace(self, way=way, workload=replace(self.workload, way=ROLLING, has_pool=False))
 
@@ -68,7 +68,7 @@ class Case:
         """Its own, the rolling update, and that with maxSurge 100%."""
         return self.own, self.own.rolled(ROLLING), self.own.rolled(SURGE)
 
-    def sized(self, pods: int, megabytes: int) -> "Case":
+    def sized(self, pods: int, megabytes: int) -> Case:
         workload = replace(self.own.workload, pods=pods)
         return replace(self, own=replace(self.own, workload=workload, megabytes=megabytes))
 

@@ -28,7 +28,7 @@ def ask(address: str) -> str:
             connection.request("GET", "/")
             answer = connection.getresponse()
             return answer.read().decode().strip() if answer.status == http.client.OK else ""
-    except (OSError, http.client.HTTPException):
+    except OSError, http.client.HTTPException:
         return ""
 
 

@@ -114,7 +114,7 @@ async def _values(wanted: argparse.Action, line: Line) -> Choices:
             return {}
         async with asyncio.timeout(TIMEOUT_SECONDS):
             return dict.fromkeys(await _in_cluster(wanted.dest, line.positionals, options), "")
-    except (CommandFailed, TimeoutError):
+    except CommandFailed, TimeoutError:
         return {}  # a message would garble the command line
 
 

@@ -81,7 +81,7 @@ def knock(door: int) -> tuple[Line, dict[int, socket.socket]] | None:
             socket.send_fds(connection, [b"knock"], [theirs.fileno()])
         line = Line(mine)
         return line, line.receive_all()
-    except (OSError, EOFError):
+    except OSError, EOFError:
         mine.close()
         return None
 

@@ -25,7 +25,7 @@ def _let_the_app_start(path: Path) -> None:
         time.sleep(POLL_SECONDS)
 
 
-def _early_listener(port: str) -> "socket | None":
+def _early_listener(port: str) -> socket | None:
     """Lets the kubelet's calls wait while the agent starts. Each refused one would be an Event."""
     import socket  # noqa: PLC0415  (the hook does not need it)
 
@@ -33,7 +33,7 @@ def _early_listener(port: str) -> "socket | None":
     family = socket.AF_INET6 if both else socket.AF_INET
     try:
         return socket.create_server(("", int(port)), family=family, dualstack_ipv6=both)
-    except (OSError, ValueError, OverflowError):  # the server tries again, and reports it
+    except OSError, ValueError, OverflowError:  # the server tries again, and reports it
         return None
 
 

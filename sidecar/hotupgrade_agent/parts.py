@@ -41,7 +41,7 @@ def connect(
     store: Store,
     clients: Sequence[LauncherClient],
     network_probe: NetworkProbe = probe,
-    scrape: "Scrape | None" = None,
+    scrape: Scrape | None = None,
 ) -> Parts:
     """clients: of the app's launcher, and of the twin's if the pod has one."""
     upgrade = PodUpgrade(store, clock.unix_seconds, settings.default_health.startup)

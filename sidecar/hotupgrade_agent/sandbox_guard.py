@@ -25,7 +25,7 @@ def must_be_replaced(store: Path) -> bool:
     wait for their turn, and the kubelet runs no original."""
     try:
         gap = decode((store / GAP_FILE).read_bytes(), Gap)
-    except (OSError, msgspec.DecodeError):
+    except OSError, msgspec.DecodeError:
         return False
     copies = (store / init_run.RESULTS).glob(f"{init_run.NAME_PREFIX}*")
     return gap.guards_data and not any(map(_is_locked, copies))

@@ -5,7 +5,6 @@ import os
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar
 
 import msgspec
 
@@ -17,7 +16,6 @@ from hotupgrade_api.proxies import Proxies
 from hotupgrade_api.restart import WatchedObject
 
 log = logging.getLogger("hotupgrade.agent")
-T = TypeVar("T")
 
 
 class SettingsError(Exception):
@@ -62,7 +60,7 @@ class Settings:
             return ""
 
     @classmethod
-    def from_environment(cls, env: Mapping[str, str] = os.environ) -> "Settings":
+    def from_environment(cls, env: Mapping[str, str] = os.environ) -> Settings:
         """Raises SettingsError naming the variable."""
 
         def text(name: str, default: str | None = None) -> str:
@@ -79,7 +77,7 @@ class Settings:
                 raise SettingsError(f"cannot start: {name} is {value!r}: must be a number")
             return int(value)
 
-        def parsed(name: str, kind: type[T], default: str = "{}") -> T:
+        def parsed[T](name: str, kind: type[T], default: str = "{}") -> T:
             try:
                 return msgspec.json.decode(env.get(name) or default, type=kind)
             except msgspec.DecodeError as error:

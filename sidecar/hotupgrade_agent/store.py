@@ -12,7 +12,6 @@ import stat
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import TypeVar
 
 import msgspec
 from msgspec.structs import replace
@@ -42,7 +41,6 @@ SIGNATURE = ".signature"
 PREPARED = "init.prepared"
 KEPT_REVISIONS = 3
 DAMAGED = ".damaged"
-T = TypeVar("T")
 
 
 class Store:
@@ -284,7 +282,7 @@ class Store:
         if (self.root / name).exists():  # the store may be read-only
             (self.root / name).unlink()
 
-    def _read(self, name: str | Path, parse: Callable[[bytes], T]) -> T | None:
+    def _read[T](self, name: str | Path, parse: Callable[[bytes], T]) -> T | None:
         """None if the file is missing or damaged."""
         try:
             return parse((self.root / name).read_bytes())

@@ -4,7 +4,7 @@ API's package."""
 from collections.abc import Callable, Iterator, Set
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 from msgspec.structs import replace
@@ -19,7 +19,6 @@ VALUES = ".values"
 VERSIONS = "objects.json"
 OF_OTHERS = "others.json"
 NOT_STORED = "today's values of its ConfigMaps and Secrets are not in the pod's store"
-T = TypeVar("T", ImageCopy, Program, ReadSettings)
 
 
 def is_lost(settings: PodSettings | None) -> bool:
@@ -55,14 +54,14 @@ class StoredSettings:
         except FileNotFoundError:
             return 0.0
 
-    def set_apart(self, whole: T, file: str) -> T:
+    def set_apart[T: (ImageCopy, Program, ReadSettings)](self, whole: T, file: str) -> T:
         """Stores its values. Returns the rest, for this file of the store."""
         if whole.settings is None or not whole.settings.values:
             return whole
         self._write(file, whole.settings.values)
         return replace(whole, settings=replace(whole.settings, values={}, apart=True))
 
-    def with_values(self, rest: T, file: str) -> T:
+    def with_values[T: (ImageCopy, Program, ReadSettings)](self, rest: T, file: str) -> T:
         """The reverse. See `is_lost`."""
         if rest.settings is None or not rest.settings.apart or not (values := self._read(file)):
             return rest

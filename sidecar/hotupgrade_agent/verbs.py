@@ -66,7 +66,7 @@ def announce_ports(settings: Settings) -> None:
 def _listen(settings: Settings) -> Listen | None:
     """Without the pod's token, no operator would trust this process."""
 
-    def listen(store: Store, waiting: "WaitingBoot") -> AbstractAsyncContextManager[None]:
+    def listen(store: Store, waiting: WaitingBoot) -> AbstractAsyncContextManager[None]:
         pem = _prepare_server(settings)
         from hotupgrade_agent.server.boot_api import listening  # noqa: PLC0415  (needs aiohttp)
 

@@ -40,7 +40,7 @@ class HoldWebhook:
                 ) as answer,
             ):
                 response = (await answer.json())["response"]
-        except (aiohttp.ClientError, TimeoutError):
+        except aiohttp.ClientError, TimeoutError:
             return after
         for operation in json.loads(base64.b64decode(response.get("patch", "W10="))):
             _, half, field = operation["path"].split("/")  # such as /spec/paused

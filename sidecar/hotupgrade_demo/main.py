@@ -138,7 +138,7 @@ def main() -> None:
         sys.exit(asyncio.run(demo(parser.parse_args().keep)))
     except (build.CannotBuild, OSError) as error:
         sys.exit(f"hotupgrade: {error}")
-    except (KeyboardInterrupt, asyncio.CancelledError):
+    except KeyboardInterrupt, asyncio.CancelledError:
         sys.exit(130)
 
 

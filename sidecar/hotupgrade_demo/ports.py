@@ -41,7 +41,7 @@ class Ports:
     agent: int  # the next port has its metrics
 
     @classmethod
-    def free(cls) -> "Ports":
+    def free(cls) -> Ports:
         """Raises OSError if there are none."""
         first = free_run(6, "")
         return cls(*range(first, first + 5))

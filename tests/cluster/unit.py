@@ -29,7 +29,7 @@ NAMESPACES = (
 class Unit:
     """`with Unit() as unit: unit.run(command)`. Keeps the logs if the cluster did not start."""
 
-    def __enter__(self) -> "Unit":
+    def __enter__(self) -> Unit:
         RUNS.mkdir(parents=True, exist_ok=True)
         clean()
         self.layout = Layout(RUNS / secrets.token_hex(3))

@@ -38,6 +38,7 @@ def install(tmp_path):
     for name in SHELL_TOOLS:
         (programs / name).symlink_to(shutil.which(name))
     program(programs / "apt-get", 'echo "apt-get $*" >&2')
+    program(programs / "micromamba", "")
 
     def run(*arguments, under=()):
         env = {**os.environ, "PATH": str(programs), "PYTHON": sys.executable}
@@ -77,6 +78,14 @@ def test_system_without_apt_gets_the_names(install, tmp_path):
     done = install("e2e", under=as_user(0))
     assert done.returncode == 1
     assert "for-both for-e2e'\nThat command is for Debian and Ubuntu" in done.stdout
+
+
+@pytest.mark.needs("user namespaces")
+def test_only_the_quick_tests_can_do_without_micromamba(install, tmp_path):
+    (tmp_path / "bin/micromamba").unlink()
+    assert install("quick", under=as_user(0)).returncode == 0
+    done = install("e2e", under=as_user(0))
+    assert (done.returncode, "need micromamba in PATH" in done.stdout) == (1, True)
 
 
 def test_each_program_that_a_test_looks_for_is_in_the_list():

@@ -3,7 +3,7 @@
 import subprocess
 import time
 from collections.abc import Callable, Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 import yaml
 
@@ -11,7 +11,6 @@ from tests.cluster.api import Api, ApiUnreachable
 from tests.cluster.layout import Layout
 
 Object = dict[str, Any]
-T = TypeVar("T")
 
 WAIT_SECONDS = 180.0  # only a test that fails waits so long
 TIMEOUT = f"--timeout={WAIT_SECONDS:g}s"  # for kubectl and Helm
@@ -141,7 +140,7 @@ def _path(kind: str, namespace: str) -> str:
     return f"{path}/namespaces/{namespace}/{plural}" if namespace else f"{path}/{plural}"
 
 
-def until(
+def until[T](
     what: str,
     check: Callable[[], T | None],
     seconds: float = WAIT_SECONDS,

@@ -186,7 +186,7 @@ def fetch(address: str, path: str, seconds: float = PROBE_SECONDS) -> str | None
     try:
         with urllib.request.urlopen(f"http://{address}{path}", timeout=seconds) as response:
             return str(response.read().decode())
-    except (OSError, http.client.HTTPException):
+    except OSError, http.client.HTTPException:
         return None
 
 

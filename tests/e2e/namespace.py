@@ -5,7 +5,6 @@ import subprocess
 import uuid
 from collections.abc import Callable
 from contextlib import ExitStack
-from typing import TypeVar
 
 import msgspec
 
@@ -14,8 +13,6 @@ from hotupgrade_api.resource import ANNOTATION_REQUEST
 from hotupgrade_api.resource_status import Condition, HotUpgradeStatus
 from tests.e2e.cluster import WAIT_SECONDS, Cluster, Object, until
 from tests.e2e.pod import Pod
-
-T = TypeVar("T")
 
 OPERATOR_NAMESPACE = "hotupgrade-system"
 OPERATOR_SELECTOR = "app.kubernetes.io/component=operator"
@@ -144,7 +141,9 @@ class Namespace:
     def service_address(self, name: str) -> str:
         return str(self.get("service", name)["spec"]["clusterIP"])
 
-    def until(self, what: str, check: Callable[[], T | None], seconds: float = WAIT_SECONDS) -> T:
+    def until[T](
+        self, what: str, check: Callable[[], T | None], seconds: float = WAIT_SECONDS
+    ) -> T:
         return until(what, check, seconds, self.diagnostics)
 
     def diagnostics(self) -> str:

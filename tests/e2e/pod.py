@@ -23,7 +23,7 @@ class Pod:
     containers: tuple[str, ...]  # init containers too
 
     @classmethod
-    def of(cls, raw: Object) -> "Pod":
+    def of(cls, raw: Object) -> Pod:
         meta, spec, status = raw["metadata"], raw["spec"], raw.get("status", {})
         conditions = {c["type"]: c for c in status.get("conditions", [])}
         ready = conditions.get("Ready", {})

@@ -21,7 +21,7 @@ class Node:
     container: str
 
     @classmethod
-    def of(cls, cluster: str) -> "Node":
+    def of(cls, cluster: str) -> Node:
         """Raises CannotStart."""
         label = f"--filter=label=io.x-k8s.kind.cluster={cluster}"
         found = docker("ps", label, "--format={{.Names}}").split()

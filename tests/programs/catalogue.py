@@ -46,7 +46,7 @@ class Program:
     unready: tuple[str, str]
     crashing: tuple[str, str]
     scope: str = "Path"
-    next_base: Callable[["Program"], tuple[Layer, ...]] | None = None
+    next_base: Callable[[Program], tuple[Layer, ...]] | None = None
     is_worker: bool = False
     members: int = 1  # pods with data
     data: str = ""

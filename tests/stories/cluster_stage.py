@@ -43,7 +43,7 @@ class ClusterStage:
     def pods_of(self, shape: Shape) -> int:
         return len(self.cluster.list("node", "")) if shape.kind is Kind.DAEMON_SET else shape.pods
 
-    def new_site(self, shape: Shape) -> "ClusterSite":
+    def new_site(self, shape: Shape) -> ClusterSite:
         return ClusterSite(new_namespace(self.cluster), shape)
 
     def kill_kubelet(self) -> None:
@@ -87,7 +87,7 @@ class ClusterSite(Ledger):
         neighbours.monitoring(self.namespace)
         neighbours.image_verification(self.namespace)
 
-    def copy_volumes(self, source: "ClusterSite") -> None:
+    def copy_volumes(self, source: ClusterSite) -> None:
         self.provide_volumes(len(source.volumes))
         self.acknowledged += source.acknowledged
         for old, new in zip(source.volumes, self.volumes, strict=True):

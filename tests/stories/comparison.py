@@ -18,7 +18,7 @@ class Failed(StrEnum):
     ALL = "all"
 
     @classmethod
-    def of(cls, successes: Sequence[bool]) -> "Failed":
+    def of(cls, successes: Sequence[bool]) -> Failed:
         return cls.NONE if all(successes) else cls.SOME if any(successes) else cls.ALL
 
 

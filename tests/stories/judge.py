@@ -121,7 +121,7 @@ class Goal:
     def is_met(self, answers: Answers) -> bool:
         return answers == (self.answer,) * self.pods
 
-    def after(self, answers: Answers) -> "Goal":
+    def after(self, answers: Answers) -> Goal:
         return replace(self, served=self.answer.version) if self.is_met(answers) else self
 
     def is_rightly_rejected(self, shape: Shape, answers: Answers) -> bool:

@@ -4,7 +4,6 @@ from collections.abc import Callable, Iterable
 from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import TypeVar
 
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.artifact import IMAGE_REVISION
@@ -53,8 +52,6 @@ from tests.stories.story import (
     Story,
     Trait,
 )
-
-T = TypeVar("T")
 
 ACTIONS = {
     Moment.STOPPING: "stops",
@@ -599,12 +596,14 @@ class Player:
         self._note(f"exit status {exit_status} with {list(check.answers)}: {said}")
         return check
 
-    def _until(self, what: str, check: Callable[[], T | None], seconds: float = WAIT_SECONDS) -> T:
+    def _until[T](
+        self, what: str, check: Callable[[], T | None], seconds: float = WAIT_SECONDS
+    ) -> T:
         found = self._wait(check, seconds)
         assert found, f"timed out after {seconds:g} s: {what}"
         return found
 
-    def _wait(self, check: Callable[[], T | None], seconds: float) -> T | None:
+    def _wait[T](self, check: Callable[[], T | None], seconds: float) -> T | None:
         """The first true value of `check`; None after a timeout."""
         began = self._stage.now()
         while True:

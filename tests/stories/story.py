@@ -4,9 +4,7 @@ import random
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from enum import StrEnum
-from typing import Self, TypeVar
-
-T = TypeVar("T")
+from typing import Self
 
 EXAMPLE = "StatefulSet 3 migration Image quota: good; slow starting +0.5 kill-app +0 evict"
 MOST_WRITES = 20  # about as many as the operator needs for one release of one pod
@@ -374,5 +372,5 @@ def _events(shape: Shape, moment: Moment) -> dict[Event, int]:
     }
 
 
-def draw(dice: random.Random, weights: Mapping[T, float]) -> T:
+def draw[T](dice: random.Random, weights: Mapping[T, float]) -> T:
     return dice.choices(list(weights), list(weights.values()))[0]

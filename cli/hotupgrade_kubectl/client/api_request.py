@@ -8,7 +8,7 @@ import itertools
 from collections.abc import AsyncGenerator, Iterator, Mapping
 from contextlib import contextmanager
 from http import HTTPStatus
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import aiohttp
 import msgspec
@@ -17,8 +17,6 @@ from kubernetes.aio import client
 from hotupgrade_api.json_input import decode, decode_shared
 from hotupgrade_kubectl.client.busy_server import pause_before_repeat
 from hotupgrade_kubectl.command_failed import CommandFailed
-
-T = TypeVar("T")
 
 PAGE_SIZE = 500
 TIMEOUT_SECONDS = 30.0
@@ -62,7 +60,7 @@ class _ListMetadata(msgspec.Struct, rename="camel"):
     continue_: str = msgspec.field(default="", name="continue")
 
 
-class Page(msgspec.Struct, Generic[T]):
+class Page[T](msgspec.Struct):
     items: list[T]
     metadata: _ListMetadata = msgspec.field(default_factory=_ListMetadata)
 
@@ -75,7 +73,7 @@ async def get(
     return await _answer(api, what, ("GET", path), query_params=list((query or {}).items()))
 
 
-async def read(
+async def read[T](
     api: client.ApiClient,
     what: str,
     path: str,
@@ -89,9 +87,9 @@ async def read(
         raise CannotReach(f"cannot {what}: cannot read the answer: {error}") from error
 
 
-async def pages(
+async def pages[T](
     api: client.ApiClient, what: str, path: str, kind: type[Page[T]], selector: Mapping[str, str]
-) -> AsyncGenerator[Page[T], None]:
+) -> AsyncGenerator[Page[T]]:
     """All pages of a list. Raises as get does."""
     query = {**selector, "limit": str(PAGE_SIZE)}
     while True:
@@ -104,7 +102,7 @@ async def pages(
 
 async def watch(
     api: client.ApiClient, what: str, path: str, query: Mapping[str, str]
-) -> AsyncGenerator[bytes, None]:
+) -> AsyncGenerator[bytes]:
     """The JSON of each change, for WATCH_SECONDS. Raises as get does."""
     wanted = {**query, "watch": "true", "timeoutSeconds": str(WATCH_SECONDS)}
     with _reaching(what):

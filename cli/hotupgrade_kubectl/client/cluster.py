@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 from kubernetes.aio import client
@@ -23,7 +23,6 @@ from hotupgrade_kubectl.objects.staleness import CountedWorkload, has_counts
 from hotupgrade_operator.for_plugin import objects
 from hotupgrade_operator.for_plugin.objects import NodeObject, Resource, Workload, resources
 
-T = TypeVar("T")
 LabelledObject = resources.LabelledObject
 
 REVIEWS = Resource("authorization.k8s.io", "v1", "selfsubjectaccessreviews")
@@ -162,7 +161,7 @@ class Cluster:
             path = resources.CLAIMS.path(self.namespace, name)
             try:
                 claim = await api_request.read(self.api, what, path, objects.Claim)
-            except (NotFound, Refused):
+            except NotFound, Refused:
                 return workload
             claims[name] = claim.spec.access_modes
         return replace(workload, claims=claims)
@@ -183,7 +182,7 @@ class Cluster:
         what = f"read {resource.plural} {name} in namespace {self.namespace}"
         return await api_request.get(self.api, what, resource.path(self.namespace, name))
 
-    async def selected(self, resource: Resource, labels: str, kind: type[T]) -> list[T]:
+    async def selected[T](self, resource: Resource, labels: str, kind: type[T]) -> list[T]:
         """labels: a label selector; empty for all."""
         what = f"list the {resource.plural} in namespace {self.namespace}"
         query = {"labelSelector": labels} if labels else {}
@@ -229,7 +228,7 @@ class Cluster:
         """Empty if the user may not list them."""
         try:
             return await self._all("list the nodes", objects.NODES.path(""), {}, Page[NodeObject])
-        except (NotFound, Refused):
+        except NotFound, Refused:
             return []
 
     async def log(self, pod: str, query: Mapping[str, str]) -> bytes:
@@ -268,13 +267,13 @@ class Cluster:
     def _where(self, everywhere: bool) -> str:
         return "all namespaces" if everywhere else f"namespace {self.namespace}"
 
-    async def _all(
+    async def _all[T](
         self, what: str, path: str, selector: Mapping[str, str], kind: type[Page[T]]
     ) -> list[T]:
         pages = api_request.pages(self.api, what, path, kind, selector)
         return [item async for page in pages for item in page.items]
 
-    async def _read_hot_upgrade(self, name: str, kind: type[T]) -> T:
+    async def _read_hot_upgrade[T](self, name: str, kind: type[T]) -> T:
         what = f"read HotUpgrade {name} in namespace {self.namespace}"
         path = resources.HOT_UPGRADES.path(self.namespace, name)
         return await api_request.read(self.api, what, path, kind)

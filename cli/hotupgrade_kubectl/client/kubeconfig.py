@@ -50,7 +50,7 @@ def _items(
                 str(item["name"]),
                 {key: value for key, value in fields if value not in (None, "")},
             )
-    except (AttributeError, KeyError, TypeError):
+    except AttributeError, KeyError, TypeError:
         why = f"{name} of {file} must be a list of objects with name and {content}"
         raise ConfigException(why) from None
 

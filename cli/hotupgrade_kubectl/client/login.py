@@ -23,7 +23,7 @@ from hotupgrade_kubectl.command_failed import CommandFailed
 class Client(client.ApiClient):
     """Renews its login before each request. The library has a hook only for tokens."""
 
-    login: "Loader | None" = None  # None: the pod's account, whose token the library reads again
+    login: Loader | None = None  # None: the pod's account, whose token the library reads again
     _retired: ClientSession | None = None
 
     async def param_serialize(self, *request: Any, **more: Any) -> Any:
@@ -144,7 +144,7 @@ def _of_oidc(config: Mapping[str, Any], now: datetime) -> str:
     try:
         claims = json.loads(urlsafe_b64decode(token.split(".")[1] + "=="))  # RFC 7519, section 7.2
         is_valid = "exp" not in claims or now.timestamp() < float(claims["exp"])
-    except (IndexError, TypeError, ValueError):
+    except IndexError, TypeError, ValueError:
         is_valid = False
     if not is_valid:
         raise ConfigException(

@@ -3,7 +3,6 @@
 import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Mapping
 from contextlib import aclosing
-from typing import Generic, TypeVar
 
 import msgspec
 from kubernetes.aio import client
@@ -15,8 +14,6 @@ from hotupgrade_api.watched_list import Key, WatchedList
 from hotupgrade_kubectl.client.api_request import CannotReach, Forbidden, Page, pages, watch
 from hotupgrade_kubectl.command_failed import CommandFailed
 from hotupgrade_operator.for_plugin.objects import ObjectName
-
-T = TypeVar("T")
 
 IDLE_SECONDS = 30.0  # without a reader for so long, it stops
 PAUSE_SECONDS = 1.0  # between two lists, and between two watches
@@ -36,7 +33,7 @@ class _OnlyLists(Exception):
     """Only a list can tell what has changed."""
 
 
-class Mirror(WatchedList, Generic[T]):
+class Mirror[T](WatchedList):
     """Works only while it is read. A user who may not watch gets repeated lists instead.
 
     read: makes an item of its JSON, or raises msgspec.DecodeError."""
@@ -94,7 +91,7 @@ class Mirror(WatchedList, Generic[T]):
         async for page in pages(self._api, self._what, self._path, Page[Raw], self._query):
             yield page.items, page.metadata.resource_version
 
-    async def changes(self, version: str) -> AsyncGenerator[_Change, None]:
+    async def changes(self, version: str) -> AsyncGenerator[_Change]:
         if not (version and self._may_watch):
             raise _OnlyLists
         query = {**self._query, "resourceVersion": version, "allowWatchBookmarks": "true"}

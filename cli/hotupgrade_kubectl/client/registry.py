@@ -10,7 +10,7 @@ import time
 from collections.abc import Iterator, Mapping
 from http import HTTPStatus
 from pathlib import Path
-from typing import Annotated, Any, TypeVar
+from typing import Annotated, Any
 from urllib.parse import urlsplit
 
 import docker.auth
@@ -27,8 +27,6 @@ from hotupgrade_kubectl.client.busy_server import pause_before_repeat
 from hotupgrade_kubectl.client.proxy import is_loopback
 from hotupgrade_kubectl.command_failed import CommandFailed
 from hotupgrade_operator.for_plugin.objects import SIGNALS, repository_of, tag_of
-
-T = TypeVar("T")
 
 TIMEOUT_SECONDS = 20.0
 MOST_BYTES = 4 << 20  # the specification's limit for a manifest
@@ -159,7 +157,7 @@ class _Repository:
         self._headers = {"Accept": ", ".join(MANIFESTS)}
         session.auth = lambda request: request  # otherwise ~/.netrc replaces our header
 
-    def read(self, part: str, reference: str, kind: type[T]) -> T:
+    def read[T](self, part: str, reference: str, kind: type[T]) -> T:
         """Raises OSError and ValueError."""
         with self._authorized(f"{part}/{reference}") as response:
             if response.status_code == HTTPStatus.NOT_FOUND:

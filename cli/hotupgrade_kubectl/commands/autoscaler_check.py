@@ -50,7 +50,7 @@ async def _admitted(
     what = f"try a pod in namespace {cluster.namespace}"
     try:
         raw, _ = await dry_run(cluster.api, what, resources.PODS.path(cluster.namespace), pod)
-    except (NotFound, CannotReach):
+    except NotFound, CannotReach:
         return None
     return decode(raw, Object)
 
@@ -59,5 +59,5 @@ async def _limit_ranges(cluster: Cluster) -> list[Object]:
     """Empty if the user may not list them."""
     try:
         return await cluster.objects(features.LIMIT_RANGES, everywhere=False)
-    except (NotFound, CannotReach):
+    except NotFound, CannotReach:
         return []

@@ -1,7 +1,6 @@
 """Reads, for `disable`, the objects that may select a workload's pods by their labels."""
 
 from dataclasses import dataclass, field
-from typing import TypeVar
 
 import msgspec
 
@@ -15,8 +14,6 @@ from hotupgrade_operator.for_plugin.objects import (
     without_nulls,
 )
 from hotupgrade_operator.for_plugin.selectors import Labels, Selection
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -53,7 +50,7 @@ class _Reader:
     cluster: Cluster
     unchecked: list[str] = field(default_factory=list)
 
-    async def listed(self, resource: Resource, kind: type[T]) -> list[T]:
+    async def listed[T](self, resource: Resource, kind: type[T]) -> list[T]:
         try:
             return await self._objects(resource, kind, everywhere=False)
         except Refused as error:
@@ -61,7 +58,7 @@ class _Reader:
             self._warn(f"{resource.plural}{subsets}", error)
             return []
 
-    async def listed_everywhere(self, resource: Resource, kind: type[T]) -> list[T]:
+    async def listed_everywhere[T](self, resource: Resource, kind: type[T]) -> list[T]:
         """For kinds that can select pods of another namespace."""
         try:
             return await self._objects(resource, kind, everywhere=True)
@@ -76,7 +73,7 @@ class _Reader:
             self._warn("networkpolicies with a namespaceSelector", error)
             return {"kubernetes.io/metadata.name": self.cluster.namespace}
 
-    async def _objects(self, resource: Resource, kind: type[T], everywhere: bool) -> list[T]:
+    async def _objects[T](self, resource: Resource, kind: type[T], everywhere: bool) -> list[T]:
         try:
             found = await self.cluster.objects(resource, everywhere)
             return [msgspec.convert(without_nulls(each), kind) for each in found]

@@ -65,7 +65,7 @@ def _failure(message: str, more: list[str]) -> CommandFailed:
     return error
 
 
-async def _states(cluster: Cluster, name: str) -> AsyncGenerator[_State, None]:
+async def _states(cluster: Cluster, name: str) -> AsyncGenerator[_State]:
     """One for each poll, without end."""
     clock = asyncio.get_running_loop().time
     has_answered, was_read, refused_at, pulled_at, has_rolled = False, False, None, clock(), False

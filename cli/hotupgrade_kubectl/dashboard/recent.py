@@ -3,17 +3,15 @@
 import asyncio
 from collections.abc import Callable, Coroutine, Hashable
 from dataclasses import dataclass
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from hotupgrade_api import clock
-
-T = TypeVar("T")
 
 FORGET_SECONDS = 10.0  # after an answer has expired, it may still stand in for so long
 
 
 @dataclass
-class _Entry(Generic[T]):
+class _Entry[T]:
     task: asyncio.Task[T]
     before: T | None  # the answer of the task before
     ended_at: float = float("inf")
@@ -25,7 +23,7 @@ class _Entry(Generic[T]):
         return None if self.task.cancelled() or self.task.exception() else self.task.result()
 
 
-class Recent(Generic[T]):
+class Recent[T]:
     """For each key, at most one request runs at a time. A failure is not kept."""
 
     def __init__(self, seconds: float) -> None:

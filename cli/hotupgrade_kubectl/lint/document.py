@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 import yaml
@@ -13,7 +13,6 @@ from hotupgrade_kubectl.lint.loader import Loader, parts
 from hotupgrade_operator.for_plugin.objects import NodeObject, without_nulls
 
 Object = dict[str, Any]
-T = TypeVar("T")
 NO_OBJECT = "is not an object"
 # A warning, because kubectl accepts it. Other tools do not.
 DUPLICATE = ("is a duplicate key: kubectl uses the last one", "remove one", Severity.WARNING)
@@ -31,7 +30,7 @@ class Document:
     lines_before: int = 0  # the part in the file
 
     @classmethod
-    def without_text(cls, value: Object) -> "Document":
+    def without_text(cls, value: Object) -> Document:
         """An object of a cluster."""
         start = yaml.Mark("", 0, 0, 0, None, 0)
         return cls("", 1, value, yaml.MappingNode("", [], start))
@@ -53,7 +52,7 @@ class Document:
         """Empty for the namespace of kubectl's context."""
         return self._of_metadata("namespace")
 
-    def read(self, kind: type[T]) -> T | None:
+    def read[T](self, kind: type[T]) -> T | None:
         """None if the API server would refuse it."""
         try:
             return msgspec.convert(without_nulls(self.value), kind)

@@ -95,7 +95,7 @@ def _json_objects(text: str) -> Iterator[int]:
     while text.startswith("{", start := _SPACE.match(text, at).end()):  # type: ignore[union-attr]  # it matches an empty text, too
         try:
             _, end = decoder.raw_decode(text, start)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             break
         yield at
         at = end

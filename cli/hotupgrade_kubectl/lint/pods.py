@@ -117,7 +117,7 @@ def workload_of(document: Document, spec: WrittenSpec, rest: Index) -> Workload:
                 return workload
             read = msgspec.convert(without_nulls(claim.value), objects.Claim)
             claims[name] = read.spec.access_modes
-    except (msgspec.DecodeError, TypeError):
+    except msgspec.DecodeError, TypeError:
         return Workload(is_unreadable=True)
     return replace(workload, claims=claims)
 

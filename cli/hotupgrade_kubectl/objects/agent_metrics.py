@@ -47,7 +47,7 @@ def read(page: str) -> Processes:
         ]
         found = {name: int(value) for name, labels, value in samples if not labels}
         running = _running(samples)
-    except (ValueError, OverflowError, KeyError):
+    except ValueError, OverflowError, KeyError:
         return Processes(unknown="its agent's metrics cannot be read")
     if not found.get("launcher_up"):
         return Processes(unknown="its launcher does not answer")

@@ -60,7 +60,7 @@ class HotUpgrade(msgspec.Struct, frozen=True):
         """Whether the status is about the current spec."""
         return self.status.observed_generation >= self.metadata.generation
 
-    def compared_with(self, workload: Counts | None) -> "HotUpgrade":
+    def compared_with(self, workload: Counts | None) -> HotUpgrade:
         """workload: None if it does not exist."""
         stale = staleness(self.status, self.spec.workload_ref.kind, workload)
         return msgspec.structs.replace(self, stale=stale)

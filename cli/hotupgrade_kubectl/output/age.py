@@ -10,7 +10,7 @@ def age(time: str | None, now: datetime) -> str:
     """time: RFC 3339. `?` if it is missing or invalid."""
     try:
         past = now - datetime.fromisoformat(time or "")
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return "?"
     seconds = max(0, int(past.total_seconds()))
     for unit, length, least in STEPS:

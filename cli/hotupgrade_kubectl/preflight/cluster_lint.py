@@ -3,7 +3,6 @@ applied. Nothing is written to the cluster."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TypeVar
 
 import msgspec
 from kubernetes.aio import client
@@ -39,7 +38,6 @@ from hotupgrade_operator.for_plugin.objects import (
 from hotupgrade_operator.for_plugin.routes import route_findings
 from hotupgrade_operator.for_plugin.statuses import Memory, PreflightCheck
 
-T = TypeVar("T")
 STATUS = "Status"  # the name of a check
 NO_FILES = Index(())
 
@@ -156,7 +154,7 @@ class _RouteObjects:
     def namespace(self) -> str:
         return self.cluster.namespace
 
-    async def read(self, resource: Resource, name: str, kind: type[T]) -> T | None:
+    async def read[T](self, resource: Resource, name: str, kind: type[T]) -> T | None:
         singular = resource.plural.removesuffix("s")
         if each := self.files.find(resource.group, singular, self.written_namespace, name):
             raw = msgspec.json.encode(without_nulls(each.value))
@@ -170,7 +168,7 @@ class _RouteObjects:
         except msgspec.DecodeError as error:
             raise CannotReach(f"cannot read {resource.plural} {name}: {error}") from error
 
-    async def select(self, resource: Resource, labels: str, kind: type[T]) -> Sequence[T]:
+    async def select[T](self, resource: Resource, labels: str, kind: type[T]) -> Sequence[T]:
         try:
             return await self.cluster.selected(resource, labels, kind)
         except NotFound:  # the cluster lacks this kind, and the route is in the files

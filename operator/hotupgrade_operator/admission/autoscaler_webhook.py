@@ -170,7 +170,7 @@ async def size_of(reader: InjectionReader, hot_upgrade: ObjectKey, pod: Object) 
         injection = await reader.read(*hot_upgrade, pod, "")
         pod = {**pod, "spec": with_default_limits(pod["spec"], injection.limit_ranges)}
         return _of_injected(inject(pod, replace(injection, suspended="")))
-    except (NotInjected, msgspec.DecodeError):
+    except NotInjected, msgspec.DecodeError:
         return None
 
 

@@ -5,7 +5,7 @@ import logging
 from collections.abc import Callable, Coroutine
 from dataclasses import replace
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -53,7 +53,6 @@ from hotupgrade_operator.runtime.tasks import SharedCalls
 log = logging.getLogger("hotupgrade.operator")
 
 CALL_SECONDS = 2.0  # two in a row stay below the webhook's timeout
-T = TypeVar("T")
 
 
 class InjectionReader:
@@ -239,7 +238,7 @@ class InjectionReader:
             log_format=self._settings.log_format,
         )
 
-    async def _read(
+    async def _read[T](
         self, what: tuple[str, ...], call: Callable[[], Coroutine[Any, Any, T | None]]
     ) -> T | None:
         """Shares one call among the many pods that a workload creates at a time. `what` is the

@@ -1,13 +1,9 @@
 """What the operator remembers for a while only, and may lose when it restarts."""
 
-from typing import Generic, TypeVar
-
 from hotupgrade_api import clock
 
-T = TypeVar("T")
 
-
-class Expiring(Generic[T]):
+class Expiring[T]:
     """By a key, such as a pod's UID."""
 
     def __init__(self, seconds: float) -> None:

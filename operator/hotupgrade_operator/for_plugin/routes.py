@@ -24,8 +24,6 @@ from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.release.model.features import CANARY, STABLE
 from hotupgrade_operator.release.status.preflight import route_finding
 
-T = TypeVar("T")
-
 
 @dataclass(frozen=True)
 class RouteObject:
@@ -41,10 +39,10 @@ class Objects(Protocol):
     @property
     def namespace(self) -> str: ...
 
-    async def read(self, resource: Resource, name: str, kind: type[T]) -> T | None:
+    async def read[T](self, resource: Resource, name: str, kind: type[T]) -> T | None:
         """None if the object does not exist."""
 
-    async def select(self, resource: Resource, labels: str, kind: type[T]) -> Sequence[T]:
+    async def select[T](self, resource: Resource, labels: str, kind: type[T]) -> Sequence[T]:
         """labels: a label selector; empty for all."""
 
 

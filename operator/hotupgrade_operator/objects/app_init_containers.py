@@ -56,7 +56,7 @@ class Reruns:
     containers: tuple[InitContainer, ...] = ()
 
     @classmethod
-    def of(cls, workload: WorkloadSpec, app: Container, names: Collection[str] | None) -> "Reruns":
+    def of(cls, workload: WorkloadSpec, app: Container, names: Collection[str] | None) -> Reruns:
         """Chooses the named init containers that have the app's image, or all such for None."""
         found = workload.template.spec.init_containers
         same = (c for c in found if app.image and c.image == app.image and not c.is_sidecar)

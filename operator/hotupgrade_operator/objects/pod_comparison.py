@@ -1,14 +1,10 @@
 """Compares pods: what has changed, and which parts two of them can share in memory."""
 
-from typing import TypeVar
-
 from msgspec.structs import replace
 
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
 from hotupgrade_api.resource import LABEL_REVISION
 from hotupgrade_operator.objects.pod import Pod
-
-T = TypeVar("T")
 
 
 def sharing(pod: Pod, other: Pod) -> Pod:
@@ -60,5 +56,5 @@ def _state(pod: Pod) -> tuple[object, ...]:
     return (*how, *problems, status.ephemeral_container_statuses, pod.is_unready_despite_probes)
 
 
-def _shared(mine: T, theirs: T) -> T:
+def _shared[T](mine: T, theirs: T) -> T:
     return theirs if mine == theirs else mine

@@ -26,7 +26,7 @@ class TemplateSettings(msgspec.Struct, frozen=True, rename="camel", omit_default
     def digest(self) -> str:
         return _digest(self)
 
-    def found_in(self, template: Object, container: str) -> "TemplateSettings":
+    def found_in(self, template: Object, container: str) -> TemplateSettings:
         """Returns the same variables and annotations with the values of this template or pod."""
         env, annotations = _values(_app(template, container)), annotations_of(template)
         return TemplateSettings(

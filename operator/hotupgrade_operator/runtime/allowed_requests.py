@@ -60,7 +60,7 @@ class AllowedHosts:
     patterns: tuple[Pattern, ...]
 
     @classmethod
-    def parse(cls, text: str) -> "AllowedHosts":
+    def parse(cls, text: str) -> AllowedHosts:
         """text: HOST[:PORT], comma-separated; empty allows no host. Raises ValueError."""
         return cls(tuple(_pattern(part.strip()) for part in text.split(",") if part.strip()))
 

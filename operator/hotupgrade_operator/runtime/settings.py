@@ -5,7 +5,6 @@ import re
 import socket
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import TypeVar
 
 from hotupgrade_api import pod_layout as layout
 from hotupgrade_api import tls
@@ -32,7 +31,6 @@ MAX_SECONDS = 600
 # Linux starts no program with a variable of over 128 KiB, with its name (MAX_ARG_STRLEN in
 # execve(2)). The chart has the same limit in _certificates.tpl.
 MOST_CA_BYTES = 131_000
-T = TypeVar("T")
 
 
 class SettingsError(Exception):
@@ -95,7 +93,7 @@ class Settings:
         return dict(part.split("=", 1) for part in self.pod_labels.split(",") if part)
 
     @classmethod
-    def from_environment(cls, env: Mapping[str, str] = os.environ) -> "Settings":
+    def from_environment(cls, env: Mapping[str, str] = os.environ) -> Settings:
         """Raises SettingsError."""
         read = _Variables(env)
         return cls(
@@ -176,7 +174,7 @@ class _Variables:
     def flag(self, name: str) -> bool:
         return self.choice(name, "false", ("true", "false")) == "true"
 
-    def parsed(self, name: str, default: str, parse: Callable[[str], T]) -> T:
+    def parsed[T](self, name: str, default: str, parse: Callable[[str], T]) -> T:
         """parse: raises ValueError."""
         try:
             return parse(self._env.get(PREFIX + name, default))

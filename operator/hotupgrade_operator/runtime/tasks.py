@@ -3,13 +3,11 @@
 import asyncio
 from collections.abc import Callable, Collection, Coroutine, Hashable
 from concurrent.futures import Future
-from typing import Any, TypeVar
+from typing import Any
 from weakref import WeakValueDictionary
 
-T = TypeVar("T")
 
-
-async def for_each(
+async def for_each[T](
     items: Collection[T], work: Callable[[T], Coroutine[Any, Any, None]], max_concurrent: int
 ) -> None:
     """A few at a time: a task for each would take more memory. If one fails, the others are
@@ -93,7 +91,7 @@ class SharedCalls:
     def __init__(self) -> None:
         self._running: dict[Hashable, asyncio.Task[Any]] = {}
 
-    async def get(self, key: Hashable, call: Callable[[], Coroutine[Any, Any, T]]) -> T:
+    async def get[T](self, key: Hashable, call: Callable[[], Coroutine[Any, Any, T]]) -> T:
         """The answer, or the error, of the call with this key that is under way; else of a new one.
         The call goes on if a caller is cancelled."""
         task = self._running.get(key)

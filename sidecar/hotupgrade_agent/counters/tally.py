@@ -54,14 +54,14 @@ class Tally:
     def has_fallen(self) -> bool:
         return any(each.has_fallen for each in (self.before, self.old, self.new) if each)
 
-    def with_old(self, started_at: float, counts: Counts, now: float, switched: bool) -> "Tally":
+    def with_old(self, started_at: float, counts: Counts, now: float, switched: bool) -> Tally:
         """Its first reading after the switch is also the last one before."""
         tally = self
         if self.old is None:
             tally = replace(tally, before=extended(self.before, started_at, counts, now))
         return replace(tally, old=extended(self.old, started_at, counts, now) if switched else None)
 
-    def with_new(self, started_at: float, counts: Counts, now: float) -> "Tally":
+    def with_new(self, started_at: float, counts: Counts, now: float) -> Tally:
         return replace(self, new=extended(self.new, started_at, counts, now))
 
 

@@ -36,7 +36,7 @@ class AppMetrics:
         settings: Settings,
         upgrade: PodUpgrade,
         launcher: Launcher,
-        scrape: "Scrape | None" = None,
+        scrape: Scrape | None = None,
     ) -> None:
         self._settings, self._upgrade, self._launcher = settings, upgrade, launcher
         self._scrape = scrape
@@ -74,7 +74,7 @@ class AppMetrics:
         async with upgrade.changed:
             await upgrade.changed.wait_for(lambda: _step(_under_way(upgrade.journal)) != step)
 
-    def _reader_for(self, journal: Journal | None, search: MetricsSearch) -> "Reader":
+    def _reader_for(self, journal: Journal | None, search: MetricsSearch) -> Reader:
         upgrade_id, reader = journal.command.id if journal else "", self._reader
         if reader is None or (reader.upgrade_id, reader.search) != (upgrade_id, search):
             # Imported here: an agent that has had no release needs no memory for it.
@@ -92,12 +92,12 @@ class AppMetrics:
                 self._upgrade.metrics = reader
         return reader
 
-    def _begin_reading(self, reader: "Reader") -> None:
+    def _begin_reading(self, reader: Reader) -> None:
         self._is_due = True
         if self._reading is None or self._reading.done():
             self._reading = asyncio.create_task(self._read(reader))
 
-    async def _read(self, reader: "Reader") -> None:
+    async def _read(self, reader: Reader) -> None:
         while self._is_due:
             self._is_due, began = False, monotonic()
             if (journal := self._upgrade.journal) and journal.in_gap:
@@ -105,7 +105,7 @@ class AppMetrics:
             try:
                 status = await self._launcher.status()
                 await reader.read(status, self._upgrade.clock)
-            except (LauncherUnreachable, LauncherRefused):
+            except LauncherUnreachable, LauncherRefused:
                 return  # the driver and the status report that
             except Exception:
                 log.exception("cannot read the app's metrics")

@@ -68,7 +68,7 @@ class Driver:
         self._twin: TwinSteps | None = None
         self._inherited = upgrade.journal.command.id if upgrade.journal else ""
 
-    def use_twin(self, both: "BothLaunchers") -> None:
+    def use_twin(self, both: BothLaunchers) -> None:
         """Call it before `run`, in a pod with a twin."""
         # Imported here: other pods need no memory for it.
         from hotupgrade_agent.driver.keeper_steps import KeeperSteps  # noqa: PLC0415

@@ -174,14 +174,14 @@ class InitSteps:
         """None while its container waits or runs. The file is of another user, and not trusted."""
         try:
             fd = os.open(self._results / name, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK)
-        except (FileNotFoundError, PermissionError):
+        except FileNotFoundError, PermissionError:
             return LOST
         try:
             fcntl.flock(fd, fcntl.LOCK_SH | fcntl.LOCK_NB)
             return decode(os.read(fd, MOST_RESULT_BYTES), InitResult)
         except BlockingIOError:
             return None
-        except (msgspec.DecodeError, IsADirectoryError):
+        except msgspec.DecodeError, IsADirectoryError:
             return LOST
         finally:
             os.close(fd)

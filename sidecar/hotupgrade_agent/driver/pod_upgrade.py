@@ -5,7 +5,7 @@ import logging
 from collections.abc import Callable, Coroutine, Iterable
 from contextlib import suppress
 from functools import partial
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from hotupgrade_agent.driver.operator_contact import OperatorContact
 from hotupgrade_agent.store import Store
@@ -27,7 +27,6 @@ log = logging.getLogger("hotupgrade.agent")
 FIRST_REPORT_SECONDS, REPORT_SECONDS = 2.0, 3.0
 
 Clock = Callable[[], float]  # Unix seconds
-T = TypeVar("T")
 
 
 class Interrupted(Exception):
@@ -175,7 +174,7 @@ class PodUpgrade:
         if self.journal is not seen:
             raise Interrupted
 
-    async def interruptible(self, work: Coroutine[Any, Any, T], seen: Journal) -> T:
+    async def interruptible[T](self, work: Coroutine[Any, Any, T], seen: Journal) -> T:
         """Does work that may take long. Cancels it, and raises Interrupted, as `latest`."""
         task = asyncio.create_task(work)
         self._cancellable = task

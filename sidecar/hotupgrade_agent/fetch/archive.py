@@ -10,10 +10,10 @@ sockets are refused.
 import gzip
 import math
 import os
-import sys
 import tarfile
 import zlib
 from collections.abc import Callable, Iterator
+from compression import zstd
 from contextlib import contextmanager
 from dataclasses import replace
 from io import BufferedReader
@@ -25,7 +25,6 @@ from hotupgrade_agent.fetch.size_limit import SizeLimit
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.artifact import ArtifactFormat
-from compression import zstd
 
 MOST_ENTRIES = 250_000
 MOST_DEPTH = 100  # folders in a path

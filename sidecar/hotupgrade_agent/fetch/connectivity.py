@@ -77,7 +77,7 @@ async def _ask(request: Redirected) -> str:
     try:
         async with request.get(HEADERS) as response:
             head = response.head
-    except (ssl.SSLCertVerificationError, BadRedirect):
+    except ssl.SSLCertVerificationError, BadRedirect:
         return ""
     except (OSError, BadResponse, ProxyRefused, ValueError) as error:
         return str(error) or type(error).__name__

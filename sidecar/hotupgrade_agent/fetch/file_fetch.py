@@ -115,7 +115,7 @@ def _decompress(compressed: Path, to: Path, limit: SizeLimit) -> str:
         while True:
             try:
                 data = source.read(CHUNK_BYTES)
-            except (gzip.BadGzipFile, EOFError, zlib.error):
+            except gzip.BadGzipFile, EOFError, zlib.error:
                 return ""
             if not data:
                 return digest.hexdigest()

@@ -44,7 +44,7 @@ def program_digest(program: Path) -> str:
         return hashlib.file_digest(file, "sha256").hexdigest()
 
 
-def _entries(folder: bytes) -> Iterator["os.DirEntry[bytes]"]:
+def _entries(folder: bytes) -> Iterator[os.DirEntry[bytes]]:
     with os.scandir(folder) as entries:
         found = sorted(entries, key=lambda entry: entry.name)
     for entry in found:
@@ -53,6 +53,6 @@ def _entries(folder: bytes) -> Iterator["os.DirEntry[bytes]"]:
             yield from _entries(entry.path)
 
 
-def _file_digest(path: "os.DirEntry[bytes]") -> bytes:
+def _file_digest(path: os.DirEntry[bytes]) -> bytes:
     with open(path, "rb") as file:  # noqa: PTH123  (a Path has no bytes)
         return hashlib.file_digest(file, "sha256").hexdigest().encode()

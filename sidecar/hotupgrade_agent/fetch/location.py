@@ -45,7 +45,7 @@ class Location:
         """For messages."""
         return without_secrets(self.url, self.url)
 
-    def beside(self, suffix: str) -> "Location":
+    def beside(self, suffix: str) -> Location:
         """The file whose path has this suffix, with the same query."""
         return replace(self, url=PATH_END.sub(suffix, self.url, count=1))
 

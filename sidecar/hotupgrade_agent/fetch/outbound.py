@@ -59,7 +59,7 @@ class Outbound:
     access_to: AccessTo = no_credentials
 
     @staticmethod
-    def of(settings: Settings) -> "Outbound":
+    def of(settings: Settings) -> Outbound:
         return Outbound(settings.proxies, settings.artifact_ca, settings.secrets)
 
     @asynccontextmanager

@@ -36,7 +36,7 @@ class PartialFile:
         last = self.total - 1 if self.total and self.total > self.size else ""
         return {"Range": f"bytes={self.size}-{last}"} if self.size else {}
 
-    def before(self, head: Head) -> "PartialFile | None":
+    def before(self, head: Head) -> PartialFile | None:
         """The file before the body of this response is added. None: the body does not continue
         it."""
         named = head.get("content-encoding").lower()

@@ -1,7 +1,6 @@
 """Reads commands and writes answers; refusals become an AgentError with its HTTP status."""
 
 from http import HTTPStatus
-from typing import TypeVar
 
 import msgspec
 from aiohttp import web
@@ -20,10 +19,9 @@ HTTP_STATUS = {
     AgentErrorCode.UNAVAILABLE: HTTPStatus.SERVICE_UNAVAILABLE,
 }
 INVALID_HTTP = (HttpProcessingError, web.RequestPayloadError)
-T = TypeVar("T")
 
 
-async def read(request: web.Request, kind: type[T]) -> T:
+async def read[T](request: web.Request, kind: type[T]) -> T:
     """The command in the request's body. Raises Refused."""
     try:
         return msgspec.json.decode(await request.read(), type=kind)

@@ -1,14 +1,10 @@
 """Refuses commands that are for another pod or another HotUpgrade, such as after a reuse of a pod
 IP."""
 
-from typing import TypeVar
-
 from hotupgrade_agent.settings import Settings
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade.refusal import Refused
 from hotupgrade_api.agent_messages import AgentErrorCode, TargetedCommand
-
-C = TypeVar("C", bound=TargetedCommand)
 
 
 class Target:
@@ -24,7 +20,7 @@ class Target:
         """Empty if the pod has no HotUpgrade yet."""
         return self._store.owner() or self._first_owner
 
-    def checked(self, command: C) -> C:
+    def checked[C: TargetedCommand](self, command: C) -> C:
         """Raises Refused."""
         self.check_pod(command.pod_uid)
         _check("hot_upgrade_uid", command.hot_upgrade_uid, self.hot_upgrade_uid)

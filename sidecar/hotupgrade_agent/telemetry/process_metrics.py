@@ -127,5 +127,5 @@ def passive_opens(snmp: Path) -> float | None:
             line.split() for line in snmp.read_text().splitlines() if line.startswith("Tcp:")
         ]
         return float(values[names.index("PassiveOpens")])
-    except (OSError, ValueError, IndexError):
+    except OSError, ValueError, IndexError:
         return None

@@ -2,4 +2,4 @@ module hotupgrade.io/handoff
 
 go 1.27.0
 
-require golang.org/x/sys v0.49.0
+require golang.org/x/sys v0.51.0

@@ -13,7 +13,7 @@ UNUSED = ("/usr/share/doc/*", "/usr/share/man/*", "/usr/share/locale/*", "/usr/s
 
 
 def base() -> Layer:
-    """Its Python is Debian's, for the apps of tests. libstdc++6 is for the operator's CEL library."""
+    """Its Python is Debian's, for the tests' apps. libstdc++6 is for the operator's CEL library."""
     return with_packages("base", "python3", "ca-certificates", "libstdc++6")
 
 

@@ -28,7 +28,7 @@ class Artifacts:
         self._server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         self.url = f"http://127.0.0.1:{self._server.server_port}"
 
-    def __enter__(self) -> "Artifacts":
+    def __enter__(self) -> Artifacts:
         threading.Thread(target=self._server.serve_forever, daemon=True).start()
         return self
 
@@ -66,7 +66,7 @@ class HalfArtifact:
         self._server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         self.url = f"http://127.0.0.1:{self._server.server_port}/file"
 
-    def __enter__(self) -> "HalfArtifact":
+    def __enter__(self) -> HalfArtifact:
         threading.Thread(target=self._server.serve_forever, daemon=True).start()
         return self
 

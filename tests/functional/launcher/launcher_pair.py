@@ -136,7 +136,7 @@ class Container:
 
         return self.wait_for("a serving process", holds)
 
-    def take(self, giver: "Container", upgrade: str, **fields: Any) -> dict[str, Any]:
+    def take(self, giver: Container, upgrade: str, **fields: Any) -> dict[str, Any]:
         """Begins a move. Returns the status when the new process listens, or was rolled back."""
         one, other = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         with one, other:
@@ -144,7 +144,7 @@ class Container:
             self.say("start", other, upgrade=upgrade, **fields)
         return self.wait_for("the start", lambda status: status["upgrade"]["state"] != "starting")
 
-    def move(self, giver: "Container", upgrade: str, **fields: Any) -> None:
+    def move(self, giver: Container, upgrade: str, **fields: Any) -> None:
         """A whole move."""
         status = self.take(giver, upgrade, **fields)
         assert status["upgrade"]["state"] == "listening", status["upgrade"]

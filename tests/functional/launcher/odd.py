@@ -54,7 +54,7 @@ def _stays_stopped(pid: int) -> bool:
         before = look()
         time.sleep(0.05)
         after = look()
-    except (FileNotFoundError, ProcessLookupError):  # a thread has ended
+    except FileNotFoundError, ProcessLookupError:  # a thread has ended
         return False
     states = {line.split()[1] for line in after if line.startswith("State")}
     pending = [int(line.split()[1], 16) for line in after if line.startswith("ShdPnd")]

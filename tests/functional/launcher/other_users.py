@@ -16,7 +16,7 @@ def user_of(pid: int) -> int:
     """-1 if the process has ended, as the first process of a daemon does."""
     try:
         status = Path(f"/proc/{pid}/status").read_text()
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return -1
     return int(status.split("Uid:")[1].split()[0])
 

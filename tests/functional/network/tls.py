@@ -89,7 +89,7 @@ def is_open(connection: socket.socket) -> bool:
     with suppress(ConnectionError, ssl.SSLEOFError):
         try:
             connection.recv(1)
-        except (BlockingIOError, ssl.SSLWantReadError):
+        except BlockingIOError, ssl.SSLWantReadError:
             return True
     return False
 

@@ -8,13 +8,12 @@ from pathlib import Path
 
 from tests.cluster import conda, versions
 from tests.cluster.cache import cached, digest, digest_of_files
-from tests.cluster.images import debian
+from tests.cluster.images import debian, interpreter
 from tests.conformance.pins import Unavailable
 from tests.programs.catalogue import POSTGRESQL, REDIS
 from tests.reports import ROOT
 
 KUBERNETES = "1.34"
-COMPUTER_PYTHON = "3.13"  # of that Debian
 
 
 def programs() -> Path:
@@ -25,18 +24,21 @@ def programs() -> Path:
 
 
 def computer() -> Path:
-    """The files of a Debian with Docker. Debian 12 has no buildx. It also has the registry and the
-    etcd for the images."""
+    """The files of a Debian with Docker and the project's Python. Debian 12 has no buildx. It also
+    has the registry and the etcd for the images."""
     layer = debian.next_release(
         "computer",
         *("docker.io", "docker-cli", "docker-buildx", "iptables", "mount", "ca-certificates"),
-        *("make", "git", "python3-venv", "python3-pip", "pipx", "docker-registry", "etcd-server"),
+        *("make", "git", "pipx", "docker-registry", "etcd-server"),
     )
 
-    def unpack(target: Path) -> None:
-        subprocess.run(["tar", "--numeric-owner", "-xf", layer.file, "-C", target], check=True)
+    layers = layer, interpreter.layer()
 
-    return cached("kind-computer", digest(layer.sha256), unpack)
+    def unpack(target: Path) -> None:
+        for each in layers:
+            subprocess.run(["tar", "--numeric-owner", "-xf", each.file, "-C", target], check=True)
+
+    return cached("kind-computer", digest(*(each.sha256 for each in layers)), unpack)
 
 
 def databases() -> None:
@@ -64,7 +66,7 @@ def wheels() -> Path:
         for file in locked:
             subprocess.run([*pip, versions.PYTHON, f"--requirement={file}"], check=True)
         wanted = (f"--constraint={constraints}", *needed, "setuptools", "pip")
-        subprocess.run([*pip, COMPUTER_PYTHON, *wanted], check=True)
+        subprocess.run([*pip, versions.PYTHON, *wanted], check=True)
 
     return cached("kind-wheels", digest(digest_of_files([*locked, constraints]), *needed), download)
 

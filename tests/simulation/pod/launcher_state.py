@@ -38,7 +38,7 @@ class Version:
 class Process:
     """launcher: of its container. ledger: None if it stands for that of an earlier container."""
 
-    launcher: "Launcher"
+    launcher: Launcher
     number: int
     version: Version
     weight: int

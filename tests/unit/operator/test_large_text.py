@@ -113,7 +113,7 @@ def test_long_registry_is_no_host() -> None:
 def refused(read: Callable[[str], object], text: str) -> bool:
     try:
         read(text)
-    except (ValueError, allowed_requests.HostRefused):
+    except ValueError, allowed_requests.HostRefused:
         return True
     return False
 

@@ -1,13 +1,11 @@
 """The part of a long list that the user has asked for."""
 
 from collections.abc import Sequence
-from typing import Annotated, TypeVar
+from typing import Annotated
 
 import msgspec
 
 from hotupgrade_kubectl.dashboard.view.words import View
-
-T = TypeVar("T")
 
 
 class Query(View, frozen=True):
@@ -27,7 +25,7 @@ class Paging(View, frozen=True):
     text: str
 
 
-def paged(items: Sequence[T], query: Query, size: int) -> tuple[Sequence[T], Paging]:
+def paged[T](items: Sequence[T], query: Query, size: int) -> tuple[Sequence[T], Paging]:
     """The last page, if the list has become shorter."""
     pages = max(1, -(-len(items) // size))
     page = min(query.page, pages - 1)

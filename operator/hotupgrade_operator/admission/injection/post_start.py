@@ -48,7 +48,7 @@ def restored(app: Object) -> Object:
         words = decode((variable.get("value") or "").encode(), list[str])
         is_sleep = words[:-1] == SLEEP
         own: Object = {"sleep": {"seconds": int(words[-1])}} if is_sleep else {}
-    except (ValueError, msgspec.DecodeError):  # somebody has edited it
+    except ValueError, msgspec.DecodeError:  # somebody has edited it
         return after
     if hooks.get(POST_START, ONLY_OWN) != ONLY_OWN:
         return after

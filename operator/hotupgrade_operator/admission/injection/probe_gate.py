@@ -209,7 +209,7 @@ def _original(probe: Object) -> Object:
             rest |= {key: value for key, value in times.items() if key in PACED}
         if END not in words:
             return rest | decode(words[-1].removeprefix(REQUEST), dict[str, Object])
-    except (ValueError, msgspec.DecodeError):  # somebody has edited it
+    except ValueError, msgspec.DecodeError:  # somebody has edited it
         return probe
     own = words[words.index(END) :]
     return rest | {"exec": {"command": [*words[:at], *own]}}

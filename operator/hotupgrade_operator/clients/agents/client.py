@@ -6,7 +6,6 @@ import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
-from typing import TypeVar
 
 import msgspec
 
@@ -37,8 +36,6 @@ MAX_MESSAGE_CHARACTERS = 4096
 # An agent of 0.4.0 reports these values only on request: it would say `starting` for `stopping`.
 QUERY = "reasons=ResourceShortage,OtherLibraries,returning,stopping,stopped,keeping"
 STATUS_PATH = f"/v1/status?{QUERY}"
-
-T = TypeVar("T")
 
 
 class AgentUnreachable(Exception):
@@ -134,7 +131,7 @@ class Agents:
         try:
             raw, _ = await self._call("POST", address, "/v1/reach", request)
             return without_secrets(decode(raw, ReachAnswer).error)
-        except (AgentUnreachable, AgentRefused, msgspec.DecodeError):
+        except AgentUnreachable, AgentRefused, msgspec.DecodeError:
             return None
 
     async def check_source(self, address: str, request: CheckRequest) -> None:
@@ -163,7 +160,7 @@ class Agents:
         raw, certificate = await self._call(method, address, f"{path}?{QUERY}", command)
         try:
             return await self._status(address, command.pod_uid, raw, certificate)
-        except (AgentUnreachable, ApiError):
+        except AgentUnreachable, ApiError:
             return None  # the command was accepted all the same
 
     async def _status(
@@ -196,7 +193,7 @@ async def _exchange(
     return _body(address, await _in_time(address, connection.exchange(request)))
 
 
-async def _in_time(address: str, request: Awaitable[T]) -> T:
+async def _in_time[T](address: str, request: Awaitable[T]) -> T:
     """Raises AgentUnreachable."""
     try:
         async with asyncio.timeout(SECONDS):

@@ -5,7 +5,7 @@ import re
 from collections.abc import AsyncIterator, Iterator, Mapping
 from contextlib import asynccontextmanager, contextmanager
 from http import HTTPStatus
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import aiohttp
 import msgspec
@@ -18,7 +18,6 @@ from hotupgrade_api.plain_text import plain
 CALL_SECONDS = 30.0  # the client library's own limit is five minutes
 MAX_ANSWER_BYTES = 64 << 20  # of the operator's 512 MiB
 
-T = TypeVar("T")
 MAX_MESSAGE_CHARACTERS = 500
 REFUSED_SECONDS = 300.0  # until a request that was refused for good is sent again
 MOST_REFUSALS = 5  # in a row: the API server's policy may not know the newest template yet
@@ -68,7 +67,7 @@ class ApiError(Exception):
         return self.status == HTTPStatus.CONFLICT
 
 
-class Items(msgspec.Struct, Generic[T], frozen=True):
+class Items[T](msgspec.Struct, frozen=True):
     """The answer to a request for a list."""
 
     items: tuple[T, ...] = ()
@@ -131,7 +130,7 @@ async def read_answer(response: Any) -> bytes:
     return raw
 
 
-async def decode_answer(raw: bytes, kind: type[T]) -> T:
+async def decode_answer[T](raw: bytes, kind: type[T]) -> T:
     """For a list whose objects have several owners: if one is nested too deeply, a part of it is
     left out, and the others are read. The event loop does not wait. Raises ApiError."""
     with api_errors():

@@ -3,7 +3,7 @@
 import asyncio
 import logging
 from collections.abc import AsyncGenerator, AsyncIterator
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 import msgspec
 
@@ -30,17 +30,13 @@ class Keyed(Protocol):
     def key(self) -> ObjectKey: ...
 
 
-T = TypeVar("T", bound=Keyed)
-T_contra = TypeVar("T_contra", contravariant=True)
-
-
-class Store(Protocol[T_contra]):
+class Store[T](Protocol):
     """Holds the objects of one kind."""
 
-    def update(self, item: T_contra, /, *, listed: bool = False) -> None:
+    def update(self, item: T, /, *, listed: bool = False) -> None:
         """listed: it comes from a list, not from an event of the watch."""
 
-    def delete(self, item: T_contra, /) -> None: ...
+    def delete(self, item: T, /) -> None: ...
 
     def finish_list(self, found: set[ObjectKey], namespace: str, /) -> None:
         """The list is complete: objects that are not in it were deleted. namespace: of the list;
@@ -57,7 +53,7 @@ class Page(msgspec.Struct):
     items: list[msgspec.Raw] | None  # a list of metadata without objects has null
 
 
-class ListWatch(WatchedList, Generic[T]):
+class ListWatch[T: Keyed](WatchedList):
     """kind: what an object is decoded to. what: its plural, for the log. is_optional: most
     clusters lack its CRD, so there are no such objects then, and nothing is logged."""
 
@@ -84,7 +80,7 @@ class ListWatch(WatchedList, Generic[T]):
         async for page in _pages(self._objects):
             yield page.items or [], page.metadata.resource_version
 
-    async def changes(self, version: str) -> AsyncGenerator[Event, None]:
+    async def changes(self, version: str) -> AsyncGenerator[Event]:
         try:
             async for event in events(self._objects, version):
                 yield event
@@ -125,7 +121,7 @@ def described(resource: Resource, namespace: str) -> str:
     return f"{resource.plural} in namespace {namespace}" if namespace else resource.plural
 
 
-async def list_all(objects: ObjectList, kind: type[T]) -> list[T]:
+async def list_all[T: Keyed](objects: ObjectList, kind: type[T]) -> list[T]:
     """Empty if their CRD is not installed. Raises ApiError."""
     try:
         found = [raw async for page in _pages(objects) for raw in page.items or ()]

@@ -6,7 +6,7 @@ fields that are newer than the library.
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 
 import aiohttp
 import msgspec
@@ -37,7 +37,6 @@ WATCH_SECONDS = 290  # below what load balancers cut at
 # https://kubernetes.io/docs/reference/using-api/api-concepts/#metadata-only-fetches
 METADATA = "application/json;as={};g=meta.k8s.io;v=v1,application/json"
 DISCOVERY = "application/json;as=APIGroupDiscoveryList;g=apidiscovery.k8s.io;v=v2"
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -66,7 +65,7 @@ class ObjectClient:
                 return None
             raise
 
-    async def read(self, namespace: str, name: str, kind: type[T]) -> T | None:
+    async def read[T](self, namespace: str, name: str, kind: type[T]) -> T | None:
         """As `get`, but decoded."""
         raw = await self.get(namespace, name)
         return None if raw is None else await decode_answer(raw, kind)
@@ -201,7 +200,7 @@ async def namespace_labels(api: client.ApiClient, name: str) -> dict[str, str]:
     return found.metadata.labels if found else {}
 
 
-async def read_pod(pods: ObjectClient, pod: Pod, kind: type[T]) -> T | None:
+async def read_pod[T](pods: ObjectClient, pod: Pod, kind: type[T]) -> T | None:
     """None if it was deleted. Raises ApiError."""
     meta = pod.metadata
     query = {"fieldSelector": f"metadata.name={meta.name}"}  # the right to list is enough

@@ -4,7 +4,7 @@ import asyncio
 import logging
 from collections.abc import AsyncIterator
 from http import HTTPStatus
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -15,7 +15,6 @@ from hotupgrade_operator.clients.api.object_client import ObjectList
 
 log = logging.getLogger("hotupgrade.operator")
 
-T = TypeVar("T")
 
 IDLE_SECONDS = 100.0  # an API server sends a bookmark each minute
 # etcd takes 1.5 MiB for an object. In JSON, some characters take six times as much (\u003c).
@@ -107,7 +106,7 @@ def events_of(response: Any, idle_seconds: float = IDLE_SECONDS) -> AsyncIterato
 
 
 @api_errors()
-def readable(raw: msgspec.Raw, kind: type[T]) -> T | None:
+def readable[T](raw: msgspec.Raw, kind: type[T]) -> T | None:
     """None if the object does not fit our types: the others must not wait for it."""
     try:
         return decode(raw, kind)

@@ -2,7 +2,6 @@
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 
 from hotupgrade_operator.objects.kube.resource import ObjectKey
 
@@ -10,22 +9,20 @@ from hotupgrade_operator.objects.kube.resource import ObjectKey
 # answers; decoded, they take up to three times as much.
 MAX_BYTES = 64 << 20
 
-T = TypeVar("T")
-
 
 @dataclass(frozen=True)
-class Answer(Generic[T]):
+class Answer[T]:
     value: T
     size: int  # in bytes
 
 
 @dataclass(frozen=True)
-class _Kept(Generic[T]):
+class _Kept[T]:
     pods: frozenset[str]
     answer: Answer[T] | None  # None: the request is under way
 
 
-class WatchedAnswers(Generic[T]):
+class WatchedAnswers[T]:
     """Without a watch, each `get` is a request, and nothing is kept."""
 
     def __init__(self, watching: Callable[[str], bool]) -> None:

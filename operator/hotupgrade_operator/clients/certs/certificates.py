@@ -36,7 +36,7 @@ class Identity:
         return {name: value for name, value in found.items() if value}
 
     @classmethod
-    def of_secret(cls, data: dict[str, bytes]) -> "Identity":
+    def of_secret(cls, data: dict[str, bytes]) -> Identity:
         """Raises KeyError naming what is missing."""
         optional = {f.name for f in fields(cls) if f.default == b""}
         return cls(

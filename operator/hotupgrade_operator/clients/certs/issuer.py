@@ -69,7 +69,7 @@ def is_pair(pem: bytes, key_pem: bytes) -> bool:
     try:
         key = serialization.load_pem_private_key(key_pem, None)
         return key.public_key() == load(pem).public_key()
-    except (ValueError, TypeError):  # TypeError: the key is encrypted
+    except ValueError, TypeError:  # TypeError: the key is encrypted
         return False
 
 

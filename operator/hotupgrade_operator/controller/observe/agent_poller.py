@@ -143,7 +143,7 @@ class AgentWatcher:
                 due = max(due, now - REQUESTS_IN_A_ROW * PAUSE_SECONDS) + PAUSE_SECONDS
                 if due > now:
                     await asyncio.sleep(due - now)
-        except (AgentUnreachable, AgentRefused, ApiError):
+        except AgentUnreachable, AgentRefused, ApiError:
             pass  # the next reconcile finds out why; an earlier one would start the watch again
         except Exception:
             # A bug that one agent triggers must not stop its upgrade.

@@ -2,7 +2,6 @@
 
 import asyncio
 from http import HTTPStatus
-from typing import TypeVar
 
 from kubernetes.aio import client
 
@@ -30,8 +29,6 @@ from hotupgrade_operator.objects.kube.resource import (
     workloads,
 )
 from hotupgrade_operator.objects.kube.workload_kind import ROLLING_KINDS
-
-T = TypeVar("T", bound=ObjectName)
 
 
 class SelectionReader:
@@ -86,7 +83,9 @@ class SelectionReader:
                 )
         return found
 
-    async def _list_everywhere(self, resource: Resource, namespace: str, kind: type[T]) -> list[T]:
+    async def _list_everywhere[T: ObjectName](
+        self, resource: Resource, namespace: str, kind: type[T]
+    ) -> list[T]:
         """An operator that serves only some namespaces may not list the whole cluster."""
         try:
             return await self._list(resource, "", kind)
@@ -95,6 +94,8 @@ class SelectionReader:
                 raise
         return await self._list(resource, namespace, kind)
 
-    async def _list(self, resource: Resource, namespace: str, kind: type[T]) -> list[T]:
+    async def _list[T: ObjectName](
+        self, resource: Resource, namespace: str, kind: type[T]
+    ) -> list[T]:
         objects = ObjectClient(self._api, resource)
         return await list_all(ObjectList(objects, namespace=namespace, whole=True), kind)

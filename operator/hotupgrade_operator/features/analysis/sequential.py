@@ -50,10 +50,10 @@ class Tally:
     requests: int = 0
     bad: int = 0
 
-    def __add__(self, other: "Tally") -> "Tally":
+    def __add__(self, other: Tally) -> Tally:
         return Tally(self.requests + other.requests, self.bad + other.bad)
 
-    def __sub__(self, other: "Tally") -> "Tally":
+    def __sub__(self, other: Tally) -> Tally:
         return Tally(self.requests - other.requests, self.bad - other.bad)
 
     @property

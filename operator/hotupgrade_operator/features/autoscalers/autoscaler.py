@@ -5,7 +5,7 @@ The annotation alone is enough to restore them. So this also works after a resta
 or if the HotUpgrade is deleted during its upgrade.
 """
 
-from typing import ClassVar, Protocol, TypeVar
+from typing import ClassVar, Protocol
 
 import msgspec
 
@@ -17,8 +17,6 @@ from hotupgrade_operator.objects.kube.ownership import Owner
 from hotupgrade_operator.objects.kube.resource import Object, Resource
 
 ANNOTATION = "hotupgrade.io/autoscaling"
-
-Values = TypeVar("Values", bound=msgspec.Struct)  # the original values of one kind
 
 
 class Metadata(json_patch.Metadata, frozen=True, rename="camel"):
@@ -83,7 +81,7 @@ def name_of(autoscaler: Autoscaler) -> str:
     return f"{autoscaler.kind} {autoscaler.metadata.name}"
 
 
-def original(metadata: Metadata, kind: type[Values]) -> Values:
+def original[Values: msgspec.Struct](metadata: Metadata, kind: type[Values]) -> Values:
     """Returns empty values if somebody has removed or damaged the annotation."""
     return decode_or(metadata.annotations.get(ANNOTATION, ""), kind, kind())
 

@@ -36,8 +36,8 @@ class PodEndpoint:
     @cached_property
     def identity(self) -> Hashable:
         """Returns a key that is equal for pods that policies tell apart only by their address."""
-        labels = (frozenset(each.items()) for each in (self.labels, self.namespace_labels))
-        return self.namespace, *labels, self.port_set
+        own, of_namespace = frozenset(self.labels.items()), frozenset(self.namespace_labels.items())
+        return self.namespace, own, of_namespace, self.port_set
 
     @cached_property
     def port_set(self) -> frozenset[NamedPort]:

@@ -107,7 +107,7 @@ def signing_keys(text: str) -> list[bytes]:
     """Reads one key, or two during a rotation. Raises ValueError, which does not quote them."""
     try:
         keys = [base64.b64decode(x.removeprefix("whsec_"), validate=True) for x in text.split()]
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         keys = []
     if not 1 <= len(keys) <= 2 or any(len(key) not in KEY_BYTES for key in keys):
         raise ValueError(

@@ -32,7 +32,7 @@ class Tracer:
         self._thread.shutdown(wait=False, cancel_futures=True)
 
     @cached_property
-    def _exporter(self) -> "Exporter":
+    def _exporter(self) -> Exporter:
         from hotupgrade_operator.features.reporting.otlp import Exporter  # noqa: PLC0415  (see there)
 
         try:

@@ -6,7 +6,6 @@ HotUpgrades; each has its own entry.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from typing import TypeVar
 
 import msgspec
 
@@ -17,10 +16,8 @@ from hotupgrade_operator.objects.kube.resource import Resource
 ANNOTATION = "hotupgrade.io/traffic"
 ANNOTATION_PATH = f"/metadata/annotations/{ANNOTATION.replace('/', '~1')}"
 
-W = TypeVar("W")  # the OriginalWeights of a provider
 
-
-def read(metadata: Metadata, kind: type[W]) -> dict[str, W]:
+def read[W](metadata: Metadata, kind: type[W]) -> dict[str, W]:
     """Returns the entries by HotUpgrade. Ignores an annotation that the operator did not write."""
     raw = metadata.annotations.get(ANNOTATION, "{}")
     # mypy takes kind for a value, not for a type.
@@ -43,7 +40,7 @@ def write(metadata: Metadata, originals: Mapping[str, object]) -> Iterator[Opera
     yield {"op": "add", "path": ANNOTATION_PATH, "value": value}
 
 
-def restore(
+def restore[W](
     resource: Resource,
     metadata: Metadata,
     hot_upgrade: str,

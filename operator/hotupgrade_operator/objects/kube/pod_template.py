@@ -244,7 +244,7 @@ class Template(_Fields, frozen=True):
     spec: PodSpec
     metadata: _TemplateMetadata = _TemplateMetadata()
 
-    def with_images_of(self, other: "Template") -> "Template":
+    def with_images_of(self, other: Template) -> Template:
         """Returns this template with the images and the metadata of the other one."""
         spec, changed = self.spec, msgspec.structs.replace
         images = {c.name: c.image for c in (*other.spec.containers, *other.spec.init_containers)}

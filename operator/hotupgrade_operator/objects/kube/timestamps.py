@@ -22,7 +22,7 @@ def seconds_since(text: str, now: datetime) -> float:
     """Returns 0 unless the text is a timestamp with a time zone, so that a wait goes on."""
     try:
         return (now - datetime.fromisoformat(text)).total_seconds()
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return 0.0
 
 

@@ -67,7 +67,7 @@ def read_enlargement(text: str) -> Enlargement | None:
     try:
         found = decode(text, Enlargement) if text else None
         return found if found and found.limit_bytes > 0 else None
-    except (msgspec.DecodeError, ValueError):
+    except msgspec.DecodeError, ValueError:
         return None
 
 

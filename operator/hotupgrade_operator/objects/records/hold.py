@@ -135,7 +135,7 @@ class HoldRecord(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True
     overtaken_images: list[str] = []
     workload_uid: str = ""
 
-    def with_next_image(self, image: str, user: str, workload: Object) -> "HoldRecord":
+    def with_next_image(self, image: str, user: str, workload: Object) -> HoldRecord:
         held = (*self.overtaken_images, self.image)
         others = [each for each in held if each not in (self.good_image, image)]
         overtaken, uid = others[-MOST_OVERTAKEN_IMAGES:], workload["metadata"].get("uid", "")

@@ -278,7 +278,7 @@ def _config(pod: InspectionPod) -> ImageConfig | None:
     ended = {each.name: each.state.terminated for each in statuses if each.state.terminated}
     try:
         reports = {c.name: decode(ended[c.name].message, _Report) for c in pod.containers}
-    except (KeyError, msgspec.DecodeError):
+    except KeyError, msgspec.DecodeError:
         return None
     signal = next((each.stop_signal for each in reports.values() if each.stop_signal), "")
     entrypoint = reports[ENTRYPOINT].words[:-1] if ENTRYPOINT in reports else None

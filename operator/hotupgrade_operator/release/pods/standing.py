@@ -60,10 +60,10 @@ class Standings(tuple[tuple[AssessedPod, Standing], ...]):
     def at(self, *kinds: Standing) -> list[AssessedPod]:
         return [pod for pod, standing in self if standing in kinds]
 
-    def without(self, *kinds: Standing) -> "Standings":
+    def without(self, *kinds: Standing) -> Standings:
         return Standings(each for each in self if each[1] not in kinds)
 
-    def where(self, applies: Callable[[AssessedPod], object]) -> "Standings":
+    def where(self, applies: Callable[[AssessedPod], object]) -> Standings:
         return Standings(each for each in self if applies(each[0]))
 
     def upgrades(self, *kinds: Standing) -> list[tuple[AssessedPod, Progress]]:

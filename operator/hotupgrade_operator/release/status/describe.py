@@ -1,7 +1,6 @@
 """Outcome -> status: adds the report for people to the next memory. It decides nothing."""
 
 from datetime import datetime
-from typing import TypeVar
 
 from msgspec.structs import replace
 
@@ -39,8 +38,6 @@ from hotupgrade_operator.release.status.upgrades import NO_RECORD, with_upgrades
 from hotupgrade_operator.release.status.waits import with_wait
 
 MAX_CHARACTERS = 4096  # of a message
-
-T = TypeVar("T", Condition, DeliveryStatus, FailedPod, HistoryEntry, MetricStatus, PreflightFinding)
 
 
 def describe(outcome: Outcome) -> HotUpgradeStatus:
@@ -83,7 +80,9 @@ def with_plain_messages(status: HotUpgradeStatus) -> HotUpgradeStatus:
     )
 
 
-def _plain(item: T) -> T:
+def _plain[T: (Condition, DeliveryStatus, FailedPod, HistoryEntry, MetricStatus, PreflightFinding)](
+    item: T,
+) -> T:
     return replace(item, message=plain_text.plain(item.message)[:MAX_CHARACTERS])
 
 

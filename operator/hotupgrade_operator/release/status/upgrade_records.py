@@ -25,7 +25,7 @@ def duration_seconds(record: UpgradeRecord) -> int | None:
     """Returns None while the upgrade is under way, and if its start is not known."""
     try:
         took = datetime.fromisoformat(record.ended_at) - datetime.fromisoformat(record.started_at)
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return None
     return max(0, int(took.total_seconds()))
 

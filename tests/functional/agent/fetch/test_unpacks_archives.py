@@ -7,10 +7,10 @@ import os
 import stat
 import tarfile
 from collections.abc import Callable
+from compression import zstd
 from pathlib import Path
 
 import pytest
-from compression import zstd
 
 from hotupgrade_agent.fetch import archive
 from hotupgrade_agent.fetch.size_limit import SizeLimit

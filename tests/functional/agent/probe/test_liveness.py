@@ -46,7 +46,7 @@ class Kubelet:
         finally:
             connection.close()
 
-    def __enter__(self) -> "Kubelet":
+    def __enter__(self) -> Kubelet:
         self._thread.start()
         return self
 

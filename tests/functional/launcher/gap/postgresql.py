@@ -104,7 +104,7 @@ class Session:
         """Waits for the next message, or for the end."""
         try:
             return self._input.read(1) == b""
-        except (ConnectionError, ssl.SSLError):
+        except ConnectionError, ssl.SSLError:
             return True
 
 

@@ -64,7 +64,7 @@ class Systemd:
         self.units = folder / "systemd/user"
         self.units.mkdir(parents=True)
 
-    def __enter__(self) -> "Systemd":
+    def __enter__(self) -> Systemd:
         systemd = installed("/usr/lib/systemd/systemd")
         apart = ["unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
         script = BOOT.format(systemd=systemd)

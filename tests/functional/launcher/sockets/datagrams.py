@@ -26,7 +26,7 @@ class Flow:
         self.socket.send(text.encode())
         try:
             version, _, back = self.socket.recv(999).decode().partition(" ")
-        except (TimeoutError, ConnectionRefusedError):
+        except TimeoutError, ConnectionRefusedError:
             return ""
         assert back == text
         return version

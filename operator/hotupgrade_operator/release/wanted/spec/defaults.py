@@ -136,7 +136,8 @@ def awaits_overlap(spec: HotUpgradeSpec, workload: Workload) -> bool:
 
 def _as_stored(written: WrittenSpec) -> HotUpgradeSpec:
     """Returns the spec with the constant defaults of HotUpgradeSpec."""
-    spec = HotUpgradeSpec(**_set_in(written) | {"handoff": Handoff(**_set_in(written.handoff))})
+    fields: dict[str, Any] = {**_set_in(written), "handoff": Handoff(**_set_in(written.handoff))}
+    spec = HotUpgradeSpec(**fields)
     if (early := spec.strategy.early_start) and not early.enabled:
         spec = replace(spec, strategy=replace(spec.strategy, early_start=None))
     source = image_source(spec.artifact)

@@ -10,8 +10,6 @@ import (
 
 const longest = 7 * 24 * time.Hour
 
-func pointer[T any](value T) *T { return &value }
-
 func TestParseValidNotices(t *testing.T) {
 	for text, want := range map[string]Notice{
 		"READY=1":                          {Ready: true},
@@ -20,9 +18,9 @@ func TestParseValidNotices(t *testing.T) {
 		"READY=0":                          {},
 		"":                                 {},
 		"X_OWN=1\nUNKNOWN=2":               {},
-		"READY=1\nSTATUS=ok=1\nMAINPID=12": {Ready: true, Status: pointer("ok=1"), MainPID: 12},
-		"STATUS=":                          {Status: pointer("")},
-		"STATUS=a\x1b[2Jb":                 {Status: pointer("a [2Jb")},
+		"READY=1\nSTATUS=ok=1\nMAINPID=12": {Ready: true, Status: new("ok=1"), MainPID: 12},
+		"STATUS=":                          {Status: new("")},
+		"STATUS=a\x1b[2Jb":                 {Status: new("a [2Jb")},
 		"MAINPID=-1":                       {},
 		"MAINPID=99999999999":              {},
 		"RELOADING=1\nMONOTONIC_USEC=5":    {Reloading: true},
@@ -30,8 +28,8 @@ func TestParseValidNotices(t *testing.T) {
 		"WATCHDOG=1":                       {Watchdog: WatchdogPing},
 		"WATCHDOG=trigger":                 {Watchdog: WatchdogTrigger},
 		"WATCHDOG=2":                       {},
-		"WATCHDOG_USEC=1500000":            {Interval: pointer(1500 * time.Millisecond)},
-		"WATCHDOG_USEC=0":                  {Interval: pointer(time.Duration(0))},
+		"WATCHDOG_USEC=1500000":            {Interval: new(1500 * time.Millisecond)},
+		"WATCHDOG_USEC=0":                  {Interval: new(time.Duration(0))},
 		"WATCHDOG_USEC=x":                  {},
 		"EXTEND_TIMEOUT_USEC=2000000":      {Extend: 2 * time.Second},
 		"EXTEND_TIMEOUT_USEC=18446744073709551615": {Extend: maxExtension},

@@ -2,6 +2,7 @@ package succession
 
 import (
 	"net/netip"
+	"slices"
 	"testing"
 
 	"hotupgrade.io/launcher/internal/kernel/procfs"
@@ -15,10 +16,8 @@ var oldFile, newFile = FileID{1, 10}, FileID{1, 11}
 func snapshot(named int, runsNew []int, table ...procfs.Stat) Snapshot {
 	layout := func(pid int) procfs.Layout { return procfs.Layout{Stack: uint64(pid)} }
 	return Snapshot{Table: table, Named: named, self: self, exec: layout, exe: func(pid int) FileID {
-		for _, p := range runsNew {
-			if p == pid {
-				return newFile
-			}
+		if slices.Contains(runsNew, pid) {
+			return newFile
 		}
 		return oldFile
 	}}

@@ -24,18 +24,18 @@ func TestParseListen(t *testing.T) {
 
 func TestParseListenExplainsErrors(t *testing.T) {
 	for text, want := range map[string]string{
-		"8080":                                     "names no protocol",
-		"sctp://0.0.0.0:1":                         "is no protocol",
-		"unix://run/app.sock":                      "is neither an absolute path",
-		"unix:///run/../app.sock":                  "is neither an absolute path",
-		"unix:///":                                 "is neither an absolute path",
-		"unix://@":                                 "is neither an absolute path",
-		"unix:///" + strings.Repeat("x", 200):      "is longer than",
-		"tcp://host:80":                            "is not an IP address",
-		"tcp://0.0.0.0:0":                          "is not an IP address",
-		"tcp://[fe80::1%eth0]:80":                  "is not an IP address",
-		"a:b=tcp://0.0.0.0:1":                      "without a colon",
-		"=tcp://0.0.0.0:1":                         "without a colon",
+		"8080":                                "names no protocol",
+		"sctp://0.0.0.0:1":                    "is no protocol",
+		"unix://run/app.sock":                 "is neither an absolute path",
+		"unix:///run/../app.sock":             "is neither an absolute path",
+		"unix:///":                            "is neither an absolute path",
+		"unix://@":                            "is neither an absolute path",
+		"unix:///" + strings.Repeat("x", 200): "is longer than",
+		"tcp://host:80":                       "is not an IP address",
+		"tcp://0.0.0.0:0":                     "is not an IP address",
+		"tcp://[fe80::1%eth0]:80":             "is not an IP address",
+		"a:b=tcp://0.0.0.0:1":                 "without a colon",
+		"=tcp://0.0.0.0:1":                    "without a colon",
 		strings.Repeat("x", 256) + "=tcp://[::]:1": "without a colon",
 	} {
 		if _, err := parseListen(text); err == nil || !strings.Contains(err.Error(), want) {

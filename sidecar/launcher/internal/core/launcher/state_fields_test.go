@@ -39,8 +39,7 @@ func checkTags(t *testing.T, kind reflect.Type, seen map[reflect.Type]bool) {
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
 		checkTags(t, kind.Elem(), seen)
 	case reflect.Struct:
-		for i := range kind.NumField() {
-			field := kind.Field(i)
+		for field := range kind.Fields() {
 			flattened := field.Anonymous && field.Type.Kind() == reflect.Struct // only the names of its fields are saved
 			if name, _, _ := strings.Cut(field.Tag.Get("json"), ","); name == "" && !flattened {
 				t.Errorf("%v.%s is saved, and has no JSON tag", kind, field.Name)
@@ -121,8 +120,8 @@ func TestEveryFieldIsSavedOrKnownNotToBe(t *testing.T) {
 		},
 	} {
 		listed := strings.Fields(c.saved + " " + c.notSaved)
-		for i := range kind.NumField() {
-			if name := kind.Field(i).Name; !slices.Contains(listed, name) {
+		for field := range kind.Fields() {
+			if name := field.Name; !slices.Contains(listed, name) {
 				t.Errorf("%v.%s is listed neither as saved nor as not saved", kind, name)
 			}
 		}

@@ -75,7 +75,7 @@ func (o *object) folders(lists []string) (folders []string) {
 		origin = filepath.Dir(real)
 	}
 	for _, list := range lists {
-		for _, folder := range strings.Split(list, ":") {
+		for folder := range strings.SplitSeq(list, ":") {
 			folders = append(folders, strings.NewReplacer("$ORIGIN", origin, "${ORIGIN}", origin).Replace(folder))
 		}
 	}
