@@ -1,4 +1,4 @@
-"""The state in a memfd, which outlives the process: the service manager keeps it.
+"""The state in a nameless file, which outlives the process: the service manager keeps it.
 
 It begins with the number of its format. There are two places for the state, and a word that says
 which holds: a process that is killed while it writes leaves the other one whole. The lock on it
@@ -23,9 +23,10 @@ class OtherFormat(Exception):
 class Snapshot:
     def __init__(self, descriptor: int | None) -> None:
         """None: there is no state yet."""
-        self.descriptor = os.memfd_create("chat") if descriptor is None else descriptor
         if descriptor is None:
-            os.pwrite(self.descriptor, FORMAT.to_bytes(8), 0)
+            descriptor = os.open("/dev/shm", os.O_TMPFILE | os.O_RDWR, 0o600)  # noqa: S108  (no name)
+            os.pwrite(descriptor, FORMAT.to_bytes(8), 0)
+        self.descriptor = descriptor
         found = int.from_bytes(os.pread(self.descriptor, 8, 0))
         if found != FORMAT:
             raise OtherFormat(f"cannot take the state over: it has format {found}, not {FORMAT}")

@@ -8,6 +8,7 @@ TEXT; /store?NAME=TEXT stores a memfd with TEXT, /store-many?N stores N of them;
 until the launcher has read all messages; /main goes on in a child; /fails names a child that ends.
 """
 
+import ctypes
 import fcntl
 import json
 import os
@@ -44,7 +45,7 @@ def notify(text: str, descriptors: tuple[int, ...] = ()) -> None:
 
 
 def store(name: str, text: str) -> None:
-    descriptor = os.memfd_create("state")
+    descriptor = ctypes.CDLL(None).memfd_create(b"state", 1)  # conda-forge's os lacks it
     os.write(descriptor, text.encode())
     notify(f"FDSTORE=1\nFDNAME={name}", (descriptor,))
     os.close(descriptor)

@@ -35,7 +35,7 @@ BEFORE_BIND: list[tuple[str, int, int | bytes]] = [
     ("IPPROTO_TCP", socket.TCP_USER_TIMEOUT, 12000),
     ("IPPROTO_TCP", socket.TCP_SYNCNT, 3),
     ("IPPROTO_TCP", socket.TCP_LINGER2, 11),
-    ("IPPROTO_TCP", socket.TCP_NOTSENT_LOWAT, 16384),
+    ("IPPROTO_TCP", 25, 16384),  # TCP_NOTSENT_LOWAT
 ]
 IPV6: list[tuple[str, int, int | bytes]] = [
     ("IPPROTO_IPV6", 78, 1),  # IPV6_FREEBIND
