@@ -30,7 +30,7 @@ MOST_ENTRIES = 250_000
 MOST_DEPTH = 100  # folders in a path
 BLOCK_BYTES = 4096  # each entry takes whole blocks, and at least one
 CHUNK_BYTES = 256 << 10
-MOST_HEADER_BYTES = 1 << 20  # tarfile reads a header's extension at once
+MOST_HEADER_BYTES = 1 << 20  # tarfile keeps all extensions of a header in memory
 # The largest window that each decoder must support (RFC 8878, 3.1.1.1.2); it is kept in memory.
 ZSTD_WINDOW_LOG = 23
 
@@ -54,19 +54,32 @@ class Forward:
         self._source = source
         self._wanted = wanted
         self._position = 0
+        self._header_bytes: int | None = None  # None: it reads no header
+
+    @contextmanager
+    def header(self) -> Iterator[None]:
+        """Limits what is read in this block. tarfile reads a large header in several parts."""
+        self._header_bytes = 0
+        yield
+        self._header_bytes = None
 
     def tell(self) -> int:
         return self._position
 
     def seek(self, position: int) -> None:
         while self._position < position:
-            if not self.read(min(CHUNK_BYTES, position - self._position)):
+            if not self._take(min(CHUNK_BYTES, position - self._position)):
                 raise EOFError("it is cut off")
 
     def read(self, size: int) -> bytes:
         """All of the bytes, except at the end of the stream."""
-        if size > MOST_HEADER_BYTES:
-            raise ValueError(f"a header has {size} bytes: must be {MOST_HEADER_BYTES} or less")
+        if self._header_bytes is not None:
+            self._header_bytes += size
+            if self._header_bytes > MOST_HEADER_BYTES:
+                raise ValueError(f"a header has more than {MOST_HEADER_BYTES} bytes")
+        return self._take(size)
+
+    def _take(self, size: int) -> bytes:
         if not self._wanted():
             raise Stopped
         data = self._source.read(size)
@@ -105,14 +118,17 @@ def reading(archive: Path, cannot: str) -> Iterator[BufferedReader]:
 
 def entries(source: Forward) -> Iterator[tuple[tarfile.TarFile, tarfile.TarInfo]]:
     """An entry's content can be read only before the next entry."""
-    count = 0
-    with tarfile.TarFile(fileobj=source) as tar:  # type: ignore[arg-type]  # it only reads
-        while (entry := tar.next()) is not None:
+    with source.header():  # it reads the first one
+        tar = tarfile.TarFile(fileobj=source)  # type: ignore[arg-type]  # it only reads
+    with tar:
+        for _ in range(MOST_ENTRIES + 1):
+            with source.header():
+                entry = tar.next()
+            if entry is None:
+                return
             tar.members.clear()  # type: ignore[attr-defined]  # tarfile keeps them all
-            count += 1
-            if count > MOST_ENTRIES:
-                raise ValueError(f"it has more than {MOST_ENTRIES} entries")
             yield tar, entry
+    raise ValueError(f"it has more than {MOST_ENTRIES} entries")
 
 
 def _check_kind(start: bytes, compression: ArtifactFormat | None) -> None:

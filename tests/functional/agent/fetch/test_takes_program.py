@@ -102,7 +102,8 @@ async def test_any_compression_that_the_agent_reads_will_do(
     pack: Callable[[bytes], bytes], tmp_path: Path
 ) -> None:
     assert await staged(tmp_path / "tar", pack(tar({"orders": PROGRAM}))) == PROGRAM
-    assert await staged(tmp_path / "alone", pack(PROGRAM)) == PROGRAM
+    large = PROGRAM * 300  # more than a header may have
+    assert await staged(tmp_path / "alone", pack(large)) == large
 
 
 @pytest.mark.parametrize(

@@ -111,6 +111,10 @@ BAD: dict[str, tuple[bytes, str]] = {
         tar(entry("a", pax_headers={"comment": "x" * (2 << 20)})),
         "a header has .* bytes",
     ),
+    "a later large header": (
+        tar(entry("a"), entry("b", pax_headers={"comment": "x" * (2 << 20)})),
+        "a header has .* bytes",
+    ),
 }
 
 
