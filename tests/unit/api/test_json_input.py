@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from hotupgrade_api.json_input import MOST_LEVELS, decode, pruned
 
-DEEP = b"[" * 9_000 + b"]" * 9_000
+DEEP = b"[" * 500_000 + b"]" * 500_000  # more than the stack holds
 
 
 class Named(msgspec.Struct):
@@ -18,10 +18,10 @@ class Named(msgspec.Struct):
     rest: msgspec.Raw = msgspec.Raw(b"null")
 
 
-@pytest.mark.parametrize("raw", [b'{"name":"a","x":%s}' % DEEP, b'{"name":%s}' % DEEP, DEEP])
-def test_what_is_nested_too_deeply_is_no_answer(raw: bytes) -> None:
+@pytest.mark.parametrize("around", [b'{"name":"a","x":%s}', b'{"name":%s}', b"%s"])
+def test_what_is_nested_too_deeply_is_no_answer(around: bytes) -> None:
     with pytest.raises(msgspec.DecodeError):
-        decode(raw, Named)
+        decode(around % DEEP, Named)
 
 
 def test_deep_value_is_cut_out_of_a_list_and_its_neighbours_stay() -> None:

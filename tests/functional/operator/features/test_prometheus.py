@@ -22,7 +22,7 @@ from tests.functional.operator.features.prometheus_server import (
 )
 
 AT = datetime(2026, 1, 1, tzinfo=UTC)
-DEEP = b"[" * 5_000 + b"]" * 5_000
+DEEP = b"[" * 500_000 + b"]" * 500_000  # more than the stack holds
 SECRET = "what only that server knows"
 
 
