@@ -25,6 +25,18 @@ CLIENTS = {
 API_NAMES = ("kubernetes", "kubernetes.default", "kubernetes.default.svc", "localhost")
 API_ADDRESSES = ("127.0.0.1", NODE_ADDRESS, API_SERVICE_ADDRESS)
 DAYS = 2
+# Python's default context refuses a chain without this, or without the identifiers of the keys.
+SIGNS_CERTIFICATES = x509.KeyUsage(
+    digital_signature=True,
+    content_commitment=False,
+    key_encipherment=False,
+    data_encipherment=False,
+    key_agreement=False,
+    key_cert_sign=True,
+    crl_sign=False,
+    encipher_only=False,
+    decipher_only=False,
+)
 
 
 def write(layout: Layout) -> None:
@@ -50,9 +62,12 @@ class Authority:
     def __init__(self, folder: Path) -> None:
         self._folder = folder
         self._key = ec.generate_private_key(ec.SECP256R1())
+        self._key_id = x509.SubjectKeyIdentifier.from_public_key(self._key.public_key())
         self._name = _subject("cluster", "")
         builder = _builder(self._name, self._name, self._key.public_key())
         ca = builder.add_extension(x509.BasicConstraints(True, 0), critical=True)
+        ca = ca.add_extension(SIGNS_CERTIFICATES, critical=True)
+        ca = ca.add_extension(self._key_id, critical=False)
         certificate = ca.sign(self._key, hashes.SHA256())
         (self._folder / "ca.crt").write_bytes(certificate.public_bytes(serialization.Encoding.PEM))
 
@@ -62,6 +77,8 @@ class Authority:
         usage = ExtendedKeyUsageOID.SERVER_AUTH if names else ExtendedKeyUsageOID.CLIENT_AUTH
         builder = _builder(_subject(*subject), self._name, key.public_key())
         builder = builder.add_extension(x509.ExtendedKeyUsage([usage]), critical=False)
+        issuer = x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(self._key_id)
+        builder = builder.add_extension(issuer, critical=False)
         if names:
             builder = builder.add_extension(x509.SubjectAlternativeName(names), critical=False)
         certificate = builder.sign(self._key, hashes.SHA256())
