@@ -120,7 +120,7 @@ class Attempt(msgspec.Struct, frozen=True, dict=True):
         if last is None or lacked_resources(pod) or must_stop_first(pod):
             return False
         tries, is_kept = self.tries_of(pod), _keeps_version(pod, revision)
-        if last.interrupted and tries == 1 and not (is_kept or killed_for_memory(pod)):
+        if last.interrupted and tries <= 1 and not (is_kept or killed_for_memory(pod)):
             return False
         # A try of a rejected attempt may fail before its rollback arrives. It lacks the fix, so it
         # must not reject a retry. A pod that keeps the failed version would get no new try.
