@@ -472,9 +472,9 @@ FOUND = (
         " / 4566 false-error 27 false-error 3 kill-after-write 3",
     ),
     found(
-        "restored-hold-outlasts-a-hotupgrade-that-is-deleted-in-its-first-reconcile",
-        "StatefulSet 1 migration Image quota digests: good starting +4 restore +0 kill-twin +1"
-        " delete-hotupgrade / 1143 miss-webhook 39",
+        "reboot-in-an-earlier-attempt-rejects-a-good-version",
+        "Deployment 2 stateless Path named digests url: slow starting +0 reboot +0.3 patch-image"
+        " +0.6 evict / 4680",
     ),
     found(
         "controller-counts-on-a-pod-that-withdraws-without-an-operator",
@@ -718,6 +718,27 @@ def test_pipeline_waits_for_a_crashing_pod_that_is_about_to_be_replaced():
     assert not played.faults
     assert "PodsNotReplaced" in played.log
     assert "exit status 1 with" not in played.log
+
+
+@pytest.mark.parametrize(
+    ("story", "needs_person"),
+    [
+        (
+            "StatefulSet 1 migration Image quota digests: good starting +4 restore +0 kill-twin +1"
+            " delete-hotupgrade / 1143 miss-webhook 39",
+            False,
+        ),
+        (
+            "StatefulSet 1 database Path quota webhook: good starting +0.3 restore +0"
+            " delete-hotupgrade / 184 kill-after-write 16",
+            True,
+        ),
+    ],
+    ids=["in its first reconcile", "before any operator has seen it"],
+)
+def test_restored_hold_ends_with_its_deleted_hot_upgrade(story, needs_person):
+    played = simulate(Story.parse(story)).played
+    assert (played.faults, "a person ends the hold" in played.log) == ({}, needs_person)
 
 
 def test_release_has_the_time_to_upgrade_each_pod_and_then_to_replace_it():

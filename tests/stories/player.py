@@ -279,12 +279,24 @@ class Player:
             wait = partial(self._wait, self._final_answers)
             self._found |= self._outage.outlast(self.site, stable, wait)
             self._note("the release server answers")
+        if len(self._sites) > 1 and not self._enabled:
+            self._end_restored_hold()
         if is_missing := self._is_applied and not self._enabled:
             self._stage.sleep(DELETED_SECONDS)
         if named.version and (is_missing or named.has_wrong_digest or named.has_wrong_url):
             self._note("a person applies the right HotUpgrade")
             named.correct()
             self._apply()
+
+    def _end_restored_hold(self) -> None:
+        """A HotUpgrade that no operator has seen may still come, so a person must do this."""
+
+        def is_held() -> bool:
+            return LABEL_HELD in self.site.list(self._kind)[0]["metadata"].get("labels", {})
+
+        if not self._wait(lambda: not is_held(), 2 * OPERATOR_START_SECONDS):
+            self._note("a person ends the hold")
+            self.site.patch(self._kind, {"metadata": {"labels": {LABEL_HELD: None}}})
 
     def _undo(self) -> None:
         if self._enabled and self._named.superseded == self._arrived:
