@@ -1,6 +1,6 @@
 # Each target is one command that you can also run without make.
 # The CEL library has no build for a later Python than that of .python-version. The demo and the plugin can do without it.
-PINNED_PYTHON := $(file <.python-version)
+PINNED_PYTHON := $(shell cat .python-version)
 PYTHON ?= $(if $(shell command -v python$(PINNED_PYTHON)),python$(PINNED_PYTHON),python3)
 VENV := .venv
 BIN := $(VENV)/bin
