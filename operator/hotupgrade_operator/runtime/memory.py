@@ -14,7 +14,7 @@ TRIM_SECONDS = 30.0
 DEFAULT_LIMIT_BYTES = 512 << 20  # the chart's
 # Measured with `make bench-fleet`, at the peak of a rollback. The first has a reserve for the
 # webhook and for large answers; the last includes a watch, a command and the kernel's socket.
-BASE_BYTES, POD_BYTES, CONNECTION_BYTES = 170 << 20, 16 << 10, 58 << 10
+BASE_BYTES, POD_BYTES, CONNECTION_BYTES = 185 << 20, 16 << 10, 72 << 10
 LEAST_CONNECTIONS = 1000
 
 _libc = ctypes.CDLL(None)
