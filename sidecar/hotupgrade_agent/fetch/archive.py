@@ -8,6 +8,7 @@ sockets are refused.
 """
 
 import gzip
+import itertools
 import math
 import os
 import tarfile
@@ -76,7 +77,10 @@ class Forward:
         if self._header_bytes is not None:
             self._header_bytes += size
             if self._header_bytes > MOST_HEADER_BYTES:
-                raise ValueError(f"a header has more than {MOST_HEADER_BYTES} bytes")
+                raise ValueError(
+                    f"a header has at least {self._header_bytes} bytes:"
+                    f" must be {MOST_HEADER_BYTES} or less"
+                )
         return self._take(size)
 
     def _take(self, size: int) -> bytes:
@@ -121,14 +125,15 @@ def entries(source: Forward) -> Iterator[tuple[tarfile.TarFile, tarfile.TarInfo]
     with source.header():  # it reads the first one
         tar = tarfile.TarFile(fileobj=source)  # type: ignore[arg-type]  # it only reads
     with tar:
-        for _ in range(MOST_ENTRIES + 1):
+        for count in itertools.count(1):
             with source.header():
                 entry = tar.next()
             if entry is None:
                 return
             tar.members.clear()  # type: ignore[attr-defined]  # tarfile keeps them all
+            if count > MOST_ENTRIES:
+                raise ValueError(f"it has more than {MOST_ENTRIES} entries")
             yield tar, entry
-    raise ValueError(f"it has more than {MOST_ENTRIES} entries")
 
 
 def _check_kind(start: bytes, compression: ArtifactFormat | None) -> None:
