@@ -9,6 +9,7 @@ from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
 from hotupgrade_api.resource import ANNOTATION_REQUEST, LABEL_HELD
+from hotupgrade_operator.objects.records.hold import is_labelled
 from hotupgrade_operator.objects.records.injection_record import record_of
 from hotupgrade_operator.release.rollout.rejection import TURNED_UNREADY
 from tests.cluster.api import ApiUnreachable
@@ -292,7 +293,7 @@ class Player:
         """A HotUpgrade that no operator has seen may still come, so a person must do this."""
 
         def is_held() -> bool:
-            return LABEL_HELD in self.site.list(self._kind)[0]["metadata"].get("labels", {})
+            return is_labelled(self.site.list(self._kind)[0])
 
         if not self._wait(lambda: not is_held(), 2 * OPERATOR_START_SECONDS):
             self._note("a person ends the hold")
@@ -380,7 +381,7 @@ class Player:
             status = found.get("status", {})
             if status.get("observedGeneration") != found["metadata"]["generation"]:
                 return False
-            is_held = LABEL_HELD in found["metadata"].get("labels", {})
+            is_held = is_labelled(found)
             # A named version has no hold, and fails without a restart of its container.
             is_halted = self._names_versions and conditions(self.site).get("Halted")
             for raw in () if is_held else self.site.list("pod"):
