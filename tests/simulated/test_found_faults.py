@@ -758,3 +758,14 @@ def test_new_pod_gets_the_named_version_whose_digest_is_of_another_repository():
 
     story = Story.parse("StatefulSet 1 database Path named: good done +0 evict")
     assert not simulate(story, player_class=with_mirror).played.faults
+
+
+def test_second_try_of_a_halted_version_halts_again_and_names_the_pod_to_delete():
+    """The edit comes just after the second try has begun, and cannot reach the pod that is down."""
+    story = Story.parse(
+        "StatefulSet 3 database Path steps named url: unconfigured stopping +0 source-changes / 1"
+    )
+    played = simulate(story).played
+    assert not played.faults
+    second_try = played.log.partition("a person applies the right HotUpgrade")[2]
+    assert "ledger-2 has an earlier pod template: delete it" in second_try

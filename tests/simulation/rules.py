@@ -17,6 +17,7 @@ from tests.stories.judge import Rule
 # For so long, nobody can know that a pod is lost or wanted: three readiness probes, and a watch.
 UNKNOWN_SECONDS = 20
 LATE_WATCH_SECONDS = 2  # of a controller
+MOST_ATTEMPTS = 30  # a story needs a few for each release; a loop begins one in each reconcile
 
 
 class Exemption(StrEnum):
@@ -101,6 +102,8 @@ class Rules:
             self._check_deletion(before, user)
         elif change.plural == "pods" and is_ready(after) and not is_ready(before):
             self._ready_at[after["metadata"]["uid"]] = clock.monotonic()
+        elif after.get("status", {}).get("attempt", 0) > MOST_ATTEMPTS:
+            self.report(Rule.RESTS, f"the upgrade has begun more than {MOST_ATTEMPTS} times")
 
     def _check_deletion(self, pod, user):
         """A ReplicaSet's deletions are left out: it cannot tell a rollout from a scale-down."""

@@ -4,10 +4,11 @@ Kubernetes calls a pod available if it has been ready for minReadySeconds. A pod
 may be ready without a process, so this asks for more, and never for less.
 """
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import datetime
 
-from hotupgrade_api.stop_first import Permit
+from hotupgrade_api.stop_first import Permit, TouchedData
 from hotupgrade_operator.objects.kube.timestamps import format_unix_time, seconds_since
 from hotupgrade_operator.release.model.observation import PodHealth, PodObservation
 
@@ -47,6 +48,13 @@ def health_of(
     if pod.has_permit(Permit.WITHDRAW) and pod.is_stopping_first:
         return PodHealth.WITHDRAWING
     return PodHealth.AVAILABLE if _is_warm(pod, warm_up, now) else PodHealth.WARMING_UP
+
+
+def is_down_with_data(pods: Iterable[PodObservation], touched: TouchedData) -> bool:
+    """Returns whether a pod has no process, and only a later version may open its data. A named
+    version then cannot wait for the workload's own rollout, which may wait for that pod."""
+    staying = (pod for pod in pods if not (pod.is_ending or pod.node_is_lost))
+    return any(touched.includes(pod.name) for pod in staying if pod.keeps_crashing or pod.is_down)
 
 
 def is_briefly_unready(pod: PodObservation, now: datetime) -> bool:

@@ -128,7 +128,18 @@ class Attempt(msgspec.Struct, frozen=True, dict=True):
         was_given_up = was_rejected and is_older(last.id, self.command_id()) and not is_kept
         failed_now = pod.uid in self.in_flight and last.revision == revision
         is_requested = last.reason is FailureReason.REQUESTED
-        return tries > 0 or (failed_now and not (is_requested or was_given_up))
+        if tries > 0 or (failed_now and not (is_requested or was_given_up)):
+            return True
+        return is_kept and self._has_failed_again(pod)
+
+    def _has_failed_again(self, pod: AssessedPod) -> bool:
+        """A pod that keeps a failed version gets no command in a later attempt. Its agent's own
+        tries count instead, or the release would not halt again before its deadline."""
+        again, began = pod.recovery, self.wanted.memory.upgrade_started_at
+        is_present = self.wanted.memory.update_revision == self.target.revision
+        if not (again and again.failures and is_present):
+            return False
+        return is_before(began, format_unix_time(again.started_at))
 
     def tries_of(self, pod: AssessedPod) -> int:
         """Counts this attempt's failed tries in the pod, from its agent's last command."""

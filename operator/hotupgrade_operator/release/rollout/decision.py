@@ -15,6 +15,7 @@ from hotupgrade_operator.release.model.observation import PodHealth
 from hotupgrade_operator.release.model.resolution import PullingInNewPod
 from hotupgrade_operator.release.model.revisions import REJECTED, Rejection, Target, entry, stable
 from hotupgrade_operator.release.model.wanted import Release, Wanted
+from hotupgrade_operator.release.pods.health import is_down_with_data
 from hotupgrade_operator.release.pods.standing import (
     Standings,
     find_rollback_standings,
@@ -121,13 +122,11 @@ def _fallback(wanted: Wanted, goal: Goal, target: Target, standings: Standings) 
 
 
 def _waits_for_rollout(wanted: Wanted, target: Target) -> bool:
-    """An upgrade that has begun goes on: the rollout may wait for what it fixes. So does one for a
-    pod that is down, because only a later version may open that pod's data."""
+    """An upgrade that has begun goes on: the rollout may wait for what it fixes."""
     memory = wanted.memory
     if memory.update_revision == target.revision:
         return False
-    down = (pod for pod in wanted.pods if pod.health in (PodHealth.IN_GAP, PodHealth.CRASHING))
-    if wanted.release is Release.NAMED and any(memory.touched.includes(pod.name) for pod in down):
+    if wanted.release is Release.NAMED and is_down_with_data(wanted.pods, memory.touched):
         return False
     return wanted.rolls_out_image or wanted.awaits_edit or _rolls_out_fix(wanted, target)
 

@@ -9,6 +9,7 @@ from hotupgrade_operator.objects.records import data_version
 from hotupgrade_operator.release.delivery.checks.image_process import moved_tag
 from hotupgrade_operator.release.delivery.checks.prerequisites import for_overlap, gets_no_launcher
 from hotupgrade_operator.release.delivery.checks.table import is_gated
+from hotupgrade_operator.release.delivery.data.failed_start import pods_that_block_edit
 from hotupgrade_operator.release.delivery.replace import missed_injection
 from hotupgrade_operator.release.model import metric_results
 from hotupgrade_operator.release.model.condition import (
@@ -198,6 +199,8 @@ def _rolled_back(outcome: Outcome, rejected: HistoryEntry, after: HotUpgradeStat
     if after.lacks_failed_pod:
         retry = failure.command("retry", wanted.seen.key)
         text += f"; no pod that started it is left: deploy a fix, or run `{retry}`"
+    elif is_halted and (blocking := pods_that_block_edit(wanted)):
+        text += f"; {blocking[0]} has an earlier pod template: delete it, so that it gets the edit"
     elif is_halted:
         undo = failure.command("undo", wanted.seen.key)
         text += (

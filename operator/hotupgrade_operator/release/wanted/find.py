@@ -36,6 +36,7 @@ from hotupgrade_operator.release.model.revisions import (
     target_of,
 )
 from hotupgrade_operator.release.model.wanted import ImageFacts, Release, Wanted
+from hotupgrade_operator.release.pods.health import is_down_with_data
 from hotupgrade_operator.release.wanted import image, pods, recovery, restart
 from hotupgrade_operator.release.wanted.injection import next_injection
 from hotupgrade_operator.release.wanted.inspections import inspected
@@ -86,7 +87,7 @@ def _find(seen: Observation, now: datetime, unchecked: Resolution | None = None)
         if release is Release.NAMED and not rolls:
             memory = same_apply.without_early_rejection(seen, memory, now)
             edit = same_apply.find_edit(seen, spec, memory, now)
-        memory = _for_new_pods(seen, memory, rolls or edit is Edit.COMES_FIRST, now)
+        memory = _for_new_pods(seen, release, memory, rolls or edit is Edit.COMES_FIRST, now)
     injection = next_injection(seen, now)
     memory = msgspec.structs.replace(memory, injection=injection, sources=doubts.states)
     target = target_of(seen, spec, memory, followed) if is_accepted else last_accepted(memory)
@@ -168,12 +169,16 @@ def _rolls_out_image(seen: Observation, *, is_left: bool) -> bool:
     return bool(old) and (seen.workload.rolling or stays_hot)
 
 
-def _for_new_pods(seen: Observation, memory: Memory, rolls: bool, now: datetime) -> Memory:
+def _for_new_pods(
+    seen: Observation, release: Release, memory: Memory, rolls: bool, now: datetime
+) -> Memory:
     """A revision is made for one image. So its upgrade begins again if one `kubectl apply` changed
     the revision and the image, or if the spec was edited after the image changed. `rolls` means
     that the workload's own rollout comes first."""
     if not memory.is_updating:
         return memory
+    if release is Release.NAMED and is_down_with_data(seen.pods, memory.touched):
+        rolls = False  # the upgrade would begin again in every reconcile, and never time out
     # With a fallback revision, the rollout is the one that the operator started.
     is_one_apply = same_apply.has_just_begun(memory, now) and not memory.fallback_revision and rolls
     is_edited = seen.generation != memory.accepted_generation

@@ -142,18 +142,31 @@ def _is_edited(wanted: Wanted) -> bool:
     return is_other and not wanted.rolls_out_image
 
 
+def pods_that_block_edit(wanted: Wanted) -> list[str]:
+    """Names the broken pods that a StatefulSet waits for, although they lack the edit that may fix
+    a named version. Without a hold, the operator may not delete them."""
+    if wanted.release is not Release.NAMED or not wanted.seen.workload.update_revision:
+        return []
+    return [pod.name for pod in _awaited_pods(wanted) if _lacks_edit(wanted, pod)]
+
+
 def _awaits_deletion(wanted: Wanted, failed: HistoryEntry) -> bool:
     """A StatefulSet applies no edit until a person deletes its broken pod. One that was created
     between the failure and the edit lacks that too, and may hang without a crash."""
-    edited = wanted.seen.workload.update_revision
-    is_broken = any(
-        pod.created <= failed.time
-        or pod.keeps_crashing
-        or pod.labels.get(REVISION_HASH, "") != edited
-        for pod in wanted.staying_pods
-        if pod.is_down or not pod.ready
+    return any(
+        pod.created <= failed.time or pod.keeps_crashing or _lacks_edit(wanted, pod)
+        for pod in _awaited_pods(wanted)
     )
-    return wanted.kind.is_ordered and is_broken
+
+
+def _awaited_pods(wanted: Wanted) -> list[AssessedPod]:
+    """Returns the pods that keep a StatefulSet from replacing any."""
+    pods = wanted.staying_pods if wanted.kind.is_ordered else ()
+    return [pod for pod in pods if pod.is_down or not pod.ready]
+
+
+def _lacks_edit(wanted: Wanted, pod: AssessedPod) -> bool:
+    return pod.labels.get(REVISION_HASH, "") != wanted.seen.workload.update_revision
 
 
 def _has_recovered(pod: AssessedPod, failed: HistoryEntry, now: datetime) -> bool:
