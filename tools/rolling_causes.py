@@ -348,11 +348,14 @@ CURES: dict[Id, Cures] = {
     },
     Id.NO_RESPONSE: {
         "The app keeps crashing, or the pod has not responded for a minute.": (
-            "See [Troubleshoot](troubleshoot.md#an-agent-cannot-be-reached)."
+            "See [Troubleshoot](troubleshoot.md#an-agent-cannot-be-reached). While a pod serves, "
+            "a named version waits for a silent agent."
         )
     },
     Id.NETWORK_POLICY: {
-        "A NetworkPolicy blocks the agents.": "[Open their port](cluster.md#network-policies)."
+        "A NetworkPolicy blocks the agents. A named version waits instead.": (
+            "[Open their port](cluster.md#network-policies)."
+        )
     },
     Id.CANNOT_PULL: {
         "Running pods cannot pull the image, as after `kind load`.": "Push it to a registry."

@@ -45,9 +45,9 @@ class EarlyStart(Wire, frozen=True, kw_only=True):
     enabled: bool = True
     """False: only maxConcurrent pods start at a time, and each wave has its own rollback window."""
     first_wave_seconds: Seconds = Unset.FIRST_WAVE
-    """How long only the first wave serves the new version. If it is not set, and the workload has
-    no minReadySeconds, that ends as soon as the wave has answered users and passed a probe. Not
-    used with steps."""
+    """How long only the first wave serves the new version. Unless you write this field or the
+    workload's minReadySeconds, that ends sooner: when the wave has answered users and passed a
+    probe. Not used with steps."""
     probe_period_seconds: Annotated[float, msgspec.Meta(gt=0, le=60)] = 0.1
     """The time between two probes of a process without users, in place of health.periodSeconds."""
 

@@ -757,7 +757,7 @@ spec:
                         type: integer
                         minimum: 0
                         maximum: 86400
-                        description: How long only the first wave serves the new version. If it is not set, and the workload has no minReadySeconds, that ends as soon as the wave has answered users and passed a probe. Not used with steps.
+                        description: 'How long only the first wave serves the new version. Unless you write this field or the workload''s minReadySeconds, that ends sooner: when the wave has answered users and passed a probe. Not used with steps.'
                       probePeriodSeconds:
                         type: number
                         maximum: 60
