@@ -158,7 +158,13 @@ class Namespace:
                 options = (pod.name, "--all-containers", "--prefix", f"--tail={LOG_LINES}")
                 parts.append(self._kubectl_or_error("logs", *options))
         parts.append(self._kubectl_or_error(*self._operator_logs()))
-        return "\n---\n".join(parts)
+        return "\n---\n".join([*parts, self._missed_webhooks()])
+
+    def _missed_webhooks(self) -> str:
+        """Only the API server knows why a call did not reach the operator. kind has no such log."""
+        log = self.cluster.layout.logs / "kube-apiserver.log"
+        lines = log.read_text(errors="replace").splitlines() if log.exists() else []
+        return "\n".join([line for line in lines if "failing open" in line][-int(LOG_LINES) :])
 
     @staticmethod
     def _operator_logs() -> tuple[str, ...]:
