@@ -156,11 +156,11 @@ class StopFirstSteps:
     async def _await_listening(self, journal: Journal, status: LauncherStatus) -> Event | None:
         """A program may open its other ports only when it has got a call, such as its key."""
         await self._health.check_listening(journal, status)
-        listens = start_times.listens_for_clients(status)
-        if listens and self._may_need_caller(journal, status):
+        keeps_waiting = early_release.keeps_callers_waiting(journal, status)
+        if keeps_waiting and self._may_need_caller(journal, status):
             return Fact.MAY_NEED_CALLER
         is_open = not self._seconds_until_release(journal, status, probed=0.0)
-        if is_open and listens:
+        if is_open and start_times.listens_for_clients(status):
             return await self._probe(journal, status)
         await self._upgrade.report_wait("the new process to listen")
         await self._wait(journal, status, PORT_SECONDS if is_open else WAIT_SECONDS)

@@ -15,9 +15,9 @@ import math
 
 from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_agent.upgrade.start_times import (
+    client_sockets,
     has_timeout,
     hook_runs,
-    listens_for_clients,
     new_process,
 )
 from hotupgrade_agent.upgrade.stop_first import (
@@ -36,11 +36,19 @@ LEAVE_SECONDS = 2.0
 
 def may_need_caller(journal: Journal, status: LauncherStatus, unready: float) -> bool:
     """Whether the pod begins to leave its Services now. unready: for how long the new process has
-    listened, and could have passed its probes."""
+    listened where callers wait, and could have passed its probes."""
     stop, ports, options = progress_of(journal), journal.service_ports, journal.command.stop_first
     can_leave = options is not None and not (options.stays_ready or stop.withdrawn or stop.left_at)
-    is_late = unready >= LEAVE_SECONDS and listens_for_clients(status) and not hook_runs(status)
-    return journal.in_gap and can_leave and is_late and ports is not None and ports.shared
+    is_late = unready >= LEAVE_SECONDS and keeps_callers_waiting(journal, status)
+    is_shared = ports is not None and ports.shared
+    return journal.in_gap and can_leave and is_late and is_shared and not hook_runs(status)
+
+
+def keeps_callers_waiting(journal: Journal, status: LauncherStatus) -> bool:
+    """Whether the new process listens on a port that the gap closes. A published one is open, so
+    leaving would only refuse clients. RabbitMQ opens such a port long before that of clients."""
+    published = journal.service_ports.published if journal.service_ports else []
+    return any(not any(map(each.has_port, published)) for each in client_sockets(status))
 
 
 def clients_may_wait(journal: Journal, now: float) -> bool:

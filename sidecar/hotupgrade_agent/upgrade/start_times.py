@@ -9,6 +9,7 @@ from hotupgrade_api.launcher_status import (
     Mode,
     ProcessGeneration,
     ProcessState,
+    SocketStatus,
     UpgradeState,
 )
 
@@ -48,10 +49,14 @@ def relies_on_delay(health: Health, probes: HealthDefault) -> bool:
 
 
 def listens_for_clients(status: LauncherStatus) -> bool:
+    return bool(client_sockets(status))
+
+
+def client_sockets(status: LauncherStatus) -> list[SocketStatus]:
     """Of the new process. An entrypoint's temporary server listens only inside of the pod. It may
     pass a probe, and then be stopped again."""
     new = new_process(status)
-    return new is not None and any(each.is_tcp and not each.is_local for each in new.sockets)
+    return [each for each in new.sockets if each.is_tcp and not each.is_local] if new else []
 
 
 def hook_runs(status: LauncherStatus) -> bool:

@@ -29,6 +29,7 @@ LISTENING = in_gap(UpgradeState.LISTENING)
 PUBLISHED = ServicesRead(ServicePorts(published=[80]))
 MIXED = ServicesRead(ServicePorts(published=[81], guarded=[80]))
 SHARED = ServicesRead(ServicePorts(guarded=[80], shared=True))
+WITH_PEER_PORT = ServicesRead(ServicePorts(published=[81], guarded=[80], shared=True))
 LEFT = (SHARED, *STARTED, Fact.MAY_NEED_CALLER)
 
 
@@ -69,8 +70,8 @@ def test_wait_never_ends_in_a_pod_that_cannot_leave_its_services():
     assert found == math.inf
 
 
-def with_process(started_at, listens=True):
-    sockets = [SocketStatus(address="0.0.0.0:80")] * listens
+def with_process(started_at, listens=True, ports=(80,)):
+    sockets = [SocketStatus(address=f"0.0.0.0:{port}") for port in ports if listens]
     process = ProcessGeneration(
         number=2, state=ProcessState.LISTENING, started_at=started_at, sockets=sockets
     )
@@ -112,6 +113,9 @@ def test_probes_get_no_more_time_without_a_release_or_with_a_ready_timeout(chang
         ((SHARED, *STARTED), with_process(110), 1, False),
         ((SHARED, *STARTED), with_process(110, listens=False), 9, False),
         ((MIXED, *STARTED), with_process(110), 9, False),
+        ((WITH_PEER_PORT, *STARTED), with_process(110, ports=[81]), 9, False),
+        ((WITH_PEER_PORT, *STARTED), with_process(110, ports=[81, 80]), 2, True),
+        ((WITH_PEER_PORT, *STARTED), with_process(110, ports=[81, 82]), 2, True),
         (STARTED, with_process(110), 9, False),
         (LEFT, with_process(110), 9, False),
         ((SHARED, Permit.WITHDRAW, Permit.START, *STARTED), with_process(110), 9, False),
