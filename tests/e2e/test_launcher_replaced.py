@@ -138,9 +138,9 @@ def test_pod_with_boot_as_a_hook_gets_a_newer_agent_and_outlasts_its_sandbox(
 
     def is_back() -> bool:
         now = namespace.pod(other.name)
-        return now.ready and now.restarts == other.restarts + 2
+        return now.ready and now.restarts == other.restarts + len(other.containers)
 
     namespace.until("the newer launcher", is_replaced)
-    namespace.until("both containers run in a new sandbox", is_back)
+    namespace.until("each container has started in a new sandbox", is_back)
     assert namespace.pod(pod.name).restarts == pod.restarts + 1
     assert [response(each) for each in workload.pods()] == ["v4", "v4"]
