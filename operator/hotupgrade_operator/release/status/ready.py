@@ -199,8 +199,6 @@ def _rolled_back(outcome: Outcome, rejected: HistoryEntry, after: HotUpgradeStat
     if after.lacks_failed_pod:
         retry = failure.command("retry", wanted.seen.key)
         text += f"; no pod that started it is left: deploy a fix, or run `{retry}`"
-    elif is_halted and (blocking := pods_that_block_edit(wanted)):
-        text += f"; {blocking[0]} has an earlier pod template: delete it, so that it gets the edit"
     elif is_halted:
         undo = failure.command("undo", wanted.seen.key)
         text += (
@@ -209,6 +207,8 @@ def _rolled_back(outcome: Outcome, rejected: HistoryEntry, after: HotUpgradeStat
             "template, or deploy another version; if the previous one can read that data, "
             f"`{undo}` goes back"
         )
+        if blocking := pods_that_block_edit(wanted):
+            text += f"; {blocking[0]} has an earlier pod template: delete it to apply the edit"
     elif restart_of(rejected.revision):
         text += _configuration_stays(wanted, after)
     elif wanted.release.holds_rollout:
