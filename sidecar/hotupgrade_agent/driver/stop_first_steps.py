@@ -156,6 +156,7 @@ class StopFirstSteps:
     async def _await_listening(self, journal: Journal, status: LauncherStatus) -> Event | None:
         """A program may open its other ports only when it has got a call, such as its key."""
         await self._health.check_listening(journal, status)
+        # This comes first, because `_may_need_caller` begins to count the seconds of listening.
         keeps_waiting = early_release.keeps_callers_waiting(journal, status)
         if keeps_waiting and self._may_need_caller(journal, status):
             return Fact.MAY_NEED_CALLER
