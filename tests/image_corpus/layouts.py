@@ -21,6 +21,7 @@ from tests.third_party.installed import installed
 APPS = Path(__file__).parent / "apps"
 USER = 1000
 RUBY = ("ruby", "ruby3.1", "libruby3.1", "ruby-rubygems", "libyaml-0-2")
+NODE_LIBRARIES = Debian("libatomic", ("libatomic1",))  # a minimal Debian lacks it
 NEXT_PYTHON = Conda("Python 3.12", ("python=3.12",))
 PASSES_ON = b'#!/bin/sh\nset -e\nexec "$@"\n'
 
@@ -113,7 +114,13 @@ def node(code: int, page: int) -> Content:
     library = b"module.exports = (words) => words.join(' ')"
     files = {"dist/server.js": _source("server.js", code), "node_modules/joiner/index.js": library}
     program = Path(installed("node"))
-    base = _with_runtime("node", str(program), "usr/local/bin", lambda to: shutil.copy(program, to))
+
+    def runtime(to: Path) -> None:
+        _copy(NODE_LIBRARIES.get() / "usr", to)
+        (to / "local/bin").mkdir(parents=True)
+        shutil.copy(program, to / "local/bin")
+
+    base = _with_runtime("node", f"{program} {NODE_LIBRARIES.packages}", "usr", runtime)
     command = ("node", "dist/server.js")
     return Content(base, command, _with_data("/app", files, page))
 
