@@ -20,6 +20,7 @@ from tests.cluster.cache import digest
 from tests.cluster.images import debian
 from tests.cluster.images.image import Image
 from tests.cluster.images.layer import Entry, Layer, cached_layer, layer_of, tree, write_layer
+from tests.cluster.images.python import PACKAGES
 from tests.cluster.layout import DATA_VARIABLE
 from tests.conformance.pins import Pip
 from tests.e2e.device import offered_device
@@ -27,7 +28,7 @@ from tests.e2e.namespace import Namespace
 from tests.e2e.pipeline import PLUGIN
 from tests.e2e.registry import PULL_SECRET, Registry, pull_secret
 from tests.e2e.release import operator_and_registry
-from tests.programs.catalogue import APPS, SITE
+from tests.programs.catalogue import APPS
 from tests.reports import write_report
 
 EXAMPLE = Path(__file__).resolve().parents[1] / "examples/model-server/model-server.yaml"
@@ -58,19 +59,19 @@ WAYS = (
 
 def model_layer() -> Layer:
     def pack(target: Path) -> None:
-        entries = list(tree(LIBRARIES.get(), SITE))
+        entries = list(tree(LIBRARIES.get(), PACKAGES))
         for name in ("onnx/model.onnx", "tokenizer.json"):
             with urllib.request.urlopen(f"{MODEL}/{name}", timeout=TIMEOUT_SECONDS) as file:
                 entries.append(Entry(f"model/{Path(name).name}", file.read(), 0o644))
         write_layer(target, entries)
 
-    return cached_layer("model", digest(MODEL, repr(LIBRARIES)), pack)
+    return cached_layer("model", digest(MODEL, repr(LIBRARIES), PACKAGES), pack)
 
 
 def push(images: Registry, version: str) -> str:
     code = (APPS / "embeddings.py").read_text().replace("@VERSION@", version)
     write_layer(file := images.folder / "app.tar", [Entry("app/server.py", code.encode(), 0o644)])
-    layers = (debian.base(), model_layer(), layer_of(file))
+    layers = (*debian.with_python(), model_layer(), layer_of(file))
     return images.push_image(version, Image("web", layers, COMMAND))
 
 

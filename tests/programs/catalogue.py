@@ -13,12 +13,12 @@ from tests.cluster import conda
 from tests.cluster.cache import digest
 from tests.cluster.images import debian
 from tests.cluster.images.layer import Entry, Layer, cached_layer, tree, write_layer
+from tests.cluster.images.python import PACKAGES
 from tests.conformance.pins import Debian, Pip
 from tests.functional.launcher_process import go_build
 
 APPS = Path(__file__).parent / "apps"
 PORT = 8080
-SITE = "usr/local/lib/python3.11/dist-packages"
 
 
 class Release(IntEnum):
@@ -63,10 +63,12 @@ class Program:
             return (debian.nginx(),)
         if self.next_base and release is not Release.FIRST:
             return self.next_base(self)
+        if isinstance(self.source, Pip):  # its wheels are for the project's Python
+            return *debian.with_python(), self.layer()
         return debian.base(), self.layer()
 
     def layer(self) -> Layer:
-        return cached_layer(f"program-{self.name}", digest(repr(self.source)), self._pack)
+        return cached_layer(f"program-{self.name}", digest(repr(self.source), PACKAGES), self._pack)
 
     def app(self, release: Release, addresses: Mapping[str, str]) -> list[Entry]:
         texts, entries = self._texts(release, addresses), []
@@ -93,7 +95,7 @@ class Program:
     def _pack(self, target: Path) -> None:
         folder = self.source.get()
         if isinstance(self.source, Pip):
-            write_layer(target, tree(folder, SITE))
+            write_layer(target, tree(folder, PACKAGES))
         else:  # /lib is a link in the base
             files = [*tree(folder / "usr", "usr"), *tree(folder / "lib", "usr/lib")]
             write_layer(target, (each for each in files if "/bitcode/" not in each.path))
