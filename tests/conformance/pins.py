@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Protocol
 
 from tests.cluster.cache import cached, digest, digest_of_files
+from tests.cluster.images.interpreter import compile_ahead
 
 ROOT = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "hotupgrade"
 CACHE = ROOT / "conformance"
@@ -144,7 +145,8 @@ class Pip:
 
     def _build(self, folder: Path) -> None:
         pip = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check"]
-        _run([*pip, "--target", ".", *self.requirements], folder)
+        _run([*pip, "--no-compile", "--target", ".", *self.requirements], folder)
+        compile_ahead(folder)  # in an image, Django would otherwise be compiled at each start
 
 
 @dataclass(frozen=True)
