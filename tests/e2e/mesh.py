@@ -2,7 +2,7 @@
 
 import itertools
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Sequence, Set
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -62,12 +62,12 @@ class Mesh:
         return parent, f"http://{NODE_ADDRESS}:{port}/"
 
 
-def install_crds(cluster: Cluster) -> None:
-    """Installs the CRDs in KINDS, and waits until they are established."""
+def install_crds(cluster: Cluster, kinds: Set[str] = KINDS) -> None:
+    """Installs the CRDs of these kinds, and waits until they are established."""
     built = istio.build()
     texts = (file.read_text() for file in (built.crds, built.gateway_crds))
     crds = (crd for text in texts for crd in yaml.load_all(text, yaml.CSafeLoader) if crd)
-    wanted = [crd for crd in crds if crd["spec"]["names"]["kind"] in KINDS]
+    wanted = [crd for crd in crds if crd["spec"]["names"]["kind"] in kinds]
     cluster.kubectl("create", "-f", "-", stdin="".join(map(json.dumps, wanted)))
     cluster.await_crds()
 

@@ -57,11 +57,11 @@ class Meshed:
     def load(self) -> Load:
         return Load(self.namespace, "web", rate=20, timeout="90s", client=self.client)
 
-    def answers(self, requests: int = 20) -> Object:
-        """The report of these requests of the users."""
+    def answers(self, requests: int = 20, url: str = "") -> Object:
+        """The report of these requests of the users; by default, to the workload."""
         options = ("-light", "-requests", str(requests))
         report: Object = launcher_process.Load(
-            self.url, *options, seconds=100, under=self.client
+            url or self.url, *options, seconds=100, under=self.client
         ).finish()
         return report
 
@@ -78,3 +78,8 @@ def policy(name: str, **spec: object) -> Object:
     """A NetworkPolicy."""
     kind = {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy"}
     return {**kind, "metadata": {"name": name}, "spec": {"podSelector": {}, **spec}}
+
+
+def istio_object(group: str, kind: str, name: str, **spec: object) -> Object:
+    version = f"{group}.istio.io/v1"
+    return {"apiVersion": version, "kind": kind, "metadata": {"name": name}, "spec": spec}

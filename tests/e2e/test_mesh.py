@@ -10,9 +10,10 @@ from tests.cluster.images.artifacts import artifact
 from tests.cluster.images.catalogue import ARTIFACTS_PORT
 from tests.cluster.layout import NODE_ADDRESS
 from tests.e2e import manifests
+from tests.e2e.connection import fetches
 from tests.e2e.manifests import GO, MOVE, PORT, PROBE_SECONDS, WITHOUT_ERRORS
-from tests.e2e.mesh import destination_rule, virtual_service
-from tests.e2e.meshed import OPTIONS, TO_ISTIOD, Meshed, policy
+from tests.e2e.mesh import destination_rule, install_crds, virtual_service
+from tests.e2e.meshed import OPTIONS, TO_ISTIOD, Meshed, istio_object, policy
 from tests.e2e.own_callers import Hook, only_own_callers
 from tests.e2e.prometheus import analysed
 from tests.e2e.release import DEPLOYMENT_NAME
@@ -147,13 +148,27 @@ def named_version(namespace):
     return {**file, "version": "v2", "replaces": GO.program}
 
 
+def assert_v2_arrives_and_a_new_pod_gets_it(web, before):
+    until_upgraded(web.namespace)
+    web.until_only("v2")
+    assert [pod.identity for pod in web.namespace.pods("web")] == [pod.identity for pod in before]
+    load = web.load()
+    web.namespace.kubectl("scale", "deployment/web", "--replicas=2")
+    assert [pod.restarts for pod in web.until_pods(2)] == [0, 0]
+    web.until_only("v2")
+    report = load.stop()
+    assert (report.failed, set(report.versions)) == (0, {"v2"}), report
+
+
 @pytest.mark.long
 def test_path_that_a_policy_blocks_behind_the_sidecar_is_found_and_opened(namespace, sidecars):
     """Then a new pod fetches over it, although its classic sidecar starts after boot."""
     web = Meshed(namespace, sidecars, GO.image)
     web.template["metadata"]["annotations"] = CLASSIC
     del web.upgrade["spec"]["artifact"]
-    web.deploy(policy("istiod", podSelector=WEB, policyTypes=["Egress"], egress=[TO_ISTIOD]))
+    before = web.deploy(
+        policy("istiod", podSelector=WEB, policyTypes=["Egress"], egress=[TO_ISTIOD])
+    )
     web.upgrade["spec"]["artifact"] = named_version(namespace)
     namespace.apply(web.upgrade)
     assert namespace.until_condition("web", "NetworkReady", "HostUnreachable").status == "False"
@@ -162,15 +177,75 @@ def test_path_that_a_policy_blocks_behind_the_sidecar_is_found_and_opened(namesp
     egress = [{"podLabels": {"app": "files"}, "ports": [{"port": ARTIFACTS_PORT}]}]
     web.upgrade["spec"]["networkPolicy"] = {"mode": "Manage", "egress": egress}
     namespace.apply(web.upgrade)
-    until_upgraded(namespace)
-    web.until_only("v2")
+    assert_v2_arrives_and_a_new_pod_gets_it(web, before)
 
-    load = web.load()
-    namespace.kubectl("scale", "deployment/web", "--replicas=2")
-    assert [pod.restarts for pod in web.until_pods(2)] == [0, 0]
-    web.until_only("v2")
-    report = load.stop()
-    assert (report.failed, set(report.versions)) == (0, {"v2"}), report
+
+@pytest.fixture(scope="module")
+def access_crds(cluster):
+    install_crds(cluster, {"AuthorizationPolicy", "Sidecar", "ServiceEntry"})
+
+
+def allow(namespace, app, path):
+    """Lets the pods of the namespace get this one path from the app."""
+    source = {"principals": [f"cluster.local/ns/{namespace.name}/sa/default"]}
+    rule = {"from": [{"source": source}], "to": [{"operation": {"paths": [path]}}]}
+    selector = {"matchLabels": {"app": app}}
+    return istio_object("security", "AuthorizationPolicy", app, selector=selector, rules=[rule])
+
+
+def retry_when_allowed(web, pod):
+    """A change of the rules reaches the proxies, and their open connections, only after a while."""
+    url = web.upgrade["spec"]["artifact"]["source"]["http"]["url"]
+    web.namespace.until("the pod gets the file", lambda: fetches(pod, url))
+    web.namespace.request("web", "retry")
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("access_crds")
+def test_authorization_policies_need_a_rule_only_for_the_file_server(namespace, sidecars):
+    """No rule allows the operator's requests, or the agent's probes of the new version."""
+    web = Meshed(namespace, sidecars, GO.image)
+    del web.upgrade["spec"]["artifact"]
+    deny_all = istio_object("security", "AuthorizationPolicy", "deny")
+    before = web.deploy(deny_all, allow(namespace, "web", "/"))
+    web.until_only("v1")
+    assert web.answers(1, f"{web.url}health")["errors"] == {"status 403": 1}
+
+    web.upgrade["spec"]["artifact"] = named_version(namespace)
+    namespace.apply(web.upgrade)
+    assert "403" in namespace.until_condition("web", "Ready", "FetchFailed").message
+    web.until_only("v1")
+
+    namespace.apply(allow(namespace, "files", "/v2"))
+    retry_when_allowed(web, *before)
+    assert_v2_arrives_and_a_new_pod_gets_it(web, before)
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("access_crds")
+def test_file_server_outside_needs_a_service_entry_with_registry_only(
+    namespace, sidecars, artifacts
+):
+    web = Meshed(namespace, sidecars, GO.image)
+    del web.upgrade["spec"]["artifact"]
+    only_known = {"mode": "REGISTRY_ONLY"}
+    before = web.deploy(
+        istio_object("networking", "Sidecar", "all", outboundTrafficPolicy=only_known)
+    )
+    web.upgrade["spec"]["artifact"] = {**artifacts.spec("v2", "v2"), "replaces": GO.program}
+    namespace.apply(web.upgrade)
+    assert artifacts.address in namespace.until_condition("web", "Ready", "FetchFailed").message
+    web.until_only("v1")
+
+    server = {
+        "hosts": ["releases.example.com"],
+        "addresses": [artifacts.address],
+        "ports": [{"name": "files", "number": ARTIFACTS_PORT, "protocol": "TCP"}],
+        "exportTo": ["."],
+    }
+    namespace.apply(istio_object("networking", "ServiceEntry", "releases", **server))
+    retry_when_allowed(web, *before)
+    assert_v2_arrives_and_a_new_pod_gets_it(web, before)
 
 
 @pytest.mark.long
