@@ -62,11 +62,10 @@ def running_containers(pod: Object) -> dict[str, str]:
     return {each["name"]: each["containerID"].partition("://")[2] for each in running}
 
 
-def has_rolled_out(kind: str, workload: Object) -> bool:
-    """The API server's lists do not name the kind of their items."""
+def has_rolled_out(workload: Object) -> bool:
     status = workload.get("status", {})
     names = ("replicas", "updatedReplicas", "availableReplicas")
-    if kind == "daemonset":
+    if "desiredNumberScheduled" in status:  # a DaemonSet: the items of a list have no kind
         names = ("desiredNumberScheduled", "updatedNumberScheduled", "numberAvailable")
     counts = {status.get(name, 0) for name in names}
     is_observed = status.get("observedGeneration") == workload["metadata"]["generation"]

@@ -598,9 +598,7 @@ class Player:
         true = {name for name, is_true in conditions(self.site).items() if is_true}
         if self.goal.is_rightly_rejected(self._shape, answers):
             # No rollout is held for a named version, so that of an edit may still be under way.
-            rolls = self._names_versions and not has_rolled_out(
-                self._kind, *self.site.list(self._kind)
-            )
+            rolls = self._names_versions and not has_rolled_out(*self.site.list(self._kind))
             return "Stalled" in true and "Reconciling" not in true and not rolls
         return "Ready" in true and self.goal.is_met(answers)
 
