@@ -37,12 +37,14 @@ func startAndRename(t *testing.T, name, script, state string) *exec.Cmd {
 }
 
 func TestSetNameWorksOnSleepingAndRunningProcess(t *testing.T) {
-	for command, state := range map[string]string{"read line": "(sh) S", "while :; do :; done": "(sh) R"} {
-		c := startAndRename(t, "shopserver", "trap 'exit 7' USR1; echo; "+command, state)
+	for command, state := range map[string]string{"read line": "S", "while :; do :; done": "R"} {
+		c := startAndRename(t, "shopserver", "trap 'exit 7' USR1; echo; "+command, "(sh) "+state)
 		name, err := os.ReadFile("/proc/" + strconv.Itoa(c.Process.Pid) + "/comm")
 		if err != nil || strings.TrimSpace(string(name)) != "shopserver" {
 			t.Errorf("the name is %q (%v)", name, err)
 		}
+		// As after any stop, dash would not run the trap of a signal that comes just before its read begins again.
+		awaitState(t, c, "(shopserver) "+state)
 		_ = c.Process.Signal(syscall.SIGUSR1)
 		_ = c.Wait()
 		if c.ProcessState.ExitCode() != 7 {
