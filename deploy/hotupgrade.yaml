@@ -19,9 +19,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 value: 1000000000
 description: For the operator of hotupgrade, without which some pods cannot be created.
 
@@ -37,9 +37,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   podSelector:
     matchLabels:
@@ -81,9 +81,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   maxUnavailable: 1  # not minAvailable, which would block the drain of a node if there is one replica
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -105,9 +105,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 automountServiceAccountToken: false  # the pods of the Deployment enable it
 
 ---
@@ -2911,9 +2911,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 rules:
 - apiGroups: [hotupgrade.io]
   resources: [hotupgrades]
@@ -3020,9 +3020,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -3046,9 +3046,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-view: "true"
@@ -3071,9 +3071,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -3095,9 +3095,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 rules:
 - apiGroups: [""]
   resources: [secrets]
@@ -3134,9 +3134,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -3158,9 +3158,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   selector:
     app.kubernetes.io/name: "hotupgrade"
@@ -3188,9 +3188,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   replicas: 2
   revisionHistoryLimit: 3
@@ -3212,9 +3212,9 @@ spec:
         app.kubernetes.io/instance: "hotupgrade"
         app.kubernetes.io/component: operator
         app.kubernetes.io/part-of: hotupgrade
-        app.kubernetes.io/version: "0.5.0"
+        app.kubernetes.io/version: "0.6.0"
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: hotupgrade-0.5.0
+        helm.sh/chart: hotupgrade-0.6.0
       annotations:
         consul.hashicorp.com/connect-inject: "false"
         linkerd.io/inject: disabled
@@ -3241,7 +3241,7 @@ spec:
         matchLabelKeys: [pod-template-hash]
       containers:
       - name: operator
-        image: "registry.example.com/hotupgrade/operator:0.5.0"
+        image: "registry.example.com/hotupgrade/operator:0.6.0"
         env:
         - name: HOTUPGRADE_OPERATOR_NAMESPACE
           valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
@@ -3250,7 +3250,7 @@ spec:
         - name: HOTUPGRADE_OPERATOR_POD_LABELS
           value: app.kubernetes.io/name=hotupgrade,app.kubernetes.io/instance=hotupgrade,app.kubernetes.io/component=operator
         - name: HOTUPGRADE_OPERATOR_AGENT_IMAGE
-          value: "registry.example.com/hotupgrade/agent:0.5.0"
+          value: "registry.example.com/hotupgrade/agent:0.6.0"
         - name: HOTUPGRADE_OPERATOR_AGENT_PULL_POLICY
           value: IfNotPresent
         - name: HOTUPGRADE_OPERATOR_AGENT_PULL_SECRETS
@@ -3355,9 +3355,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
   annotations:
     # Otherwise AKS edits each namespaceSelector, and Helm 4 reports a conflict at the next upgrade.
     admissions.enforcer/disabled: "true"
@@ -3630,9 +3630,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -3689,9 +3689,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -3848,9 +3848,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -3917,9 +3917,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -3964,9 +3964,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   failurePolicy: Ignore  # the pods of other workloads must also start without the CRD
   paramKind: {apiVersion: hotupgrade.io/v1alpha1, kind: HotUpgrade}
@@ -4030,9 +4030,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4162,9 +4162,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4306,9 +4306,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4362,9 +4362,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4462,9 +4462,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4571,9 +4571,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4651,9 +4651,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4703,9 +4703,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4770,9 +4770,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4854,9 +4854,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4919,9 +4919,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4986,9 +4986,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -5029,9 +5029,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   failurePolicy: Ignore  # an error must not keep the pods of other workloads from starting
   paramKind: {apiVersion: apps/v1, kind: Deployment}
@@ -5101,9 +5101,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   failurePolicy: Ignore  # an error must not keep the pods of other workloads from starting
   paramKind: {apiVersion: apps/v1, kind: ReplicaSet}
@@ -5172,9 +5172,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   failurePolicy: Ignore  # an error must not keep the pods of other workloads from starting
   paramKind: {apiVersion: apps/v1, kind: StatefulSet}
@@ -5242,9 +5242,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   failurePolicy: Ignore  # an error must not keep the pods of other workloads from starting
   paramKind: {apiVersion: apps/v1, kind: DaemonSet}
@@ -5310,9 +5310,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   failurePolicy: Ignore
   paramKind: {apiVersion: apps/v1, kind: Deployment}
@@ -5337,9 +5337,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   failurePolicy: Ignore
   paramKind: {apiVersion: apps/v1, kind: ReplicaSet}
@@ -5364,9 +5364,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   failurePolicy: Ignore
   paramKind: {apiVersion: apps/v1, kind: StatefulSet}
@@ -5391,9 +5391,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   failurePolicy: Ignore
   paramKind: {apiVersion: apps/v1, kind: DaemonSet}
@@ -5419,9 +5419,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -5475,9 +5475,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   policyName: hotupgrade-analysis-authors
   validationActions: [Deny, Audit]
@@ -5493,9 +5493,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   policyName: hotupgrade-authors
   validationActions: [Deny, Audit]
@@ -5511,9 +5511,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   policyName: hotupgrade-operator-horizontal-pod-autoscalers
   validationActions: [Deny, Audit]
@@ -5529,9 +5529,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   policyName: hotupgrade-operator-scaled-objects
   validationActions: [Deny, Audit]
@@ -5547,9 +5547,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   policyName: hotupgrade-operator-data
   validationActions: [Deny, Audit]
@@ -5568,9 +5568,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   policyName: hotupgrade-operator-images
   validationActions: [Deny, Audit]
@@ -5586,9 +5586,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   policyName: hotupgrade-operator-inspections
   validationActions: [Deny, Audit]
@@ -5604,9 +5604,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   policyName: hotupgrade-operator-network-policies
   validationActions: [Deny, Audit]
@@ -5622,9 +5622,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   policyName: hotupgrade-operator-pods
   validationActions: [Deny, Audit]
@@ -5640,9 +5640,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   policyName: hotupgrade-operator-workloads
   validationActions: [Deny, Audit]
@@ -5658,9 +5658,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   policyName: hotupgrade-operator-replica-sets
   validationActions: [Deny, Audit]
@@ -5676,9 +5676,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   policyName: hotupgrade-operator-resize
   validationActions: [Deny, Audit]
@@ -5694,9 +5694,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   policyName: hotupgrade-operator-virtual-services
   validationActions: [Deny, Audit]
@@ -5712,9 +5712,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   policyName: hotupgrade-operator-destination-rules
   validationActions: [Deny, Audit]
@@ -5730,9 +5730,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   policyName: hotupgrade-operator-http-routes
   validationActions: [Deny, Audit]
@@ -5748,9 +5748,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   policyName: hotupgrade-operator-services
   validationActions: [Deny, Audit]
@@ -5766,9 +5766,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   policyName: hotupgrade-operator-secrets
   validationActions: [Deny, Audit]
@@ -5784,9 +5784,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   policyName: hotupgrade-operator-deployment-version
   validationActions: [Deny, Audit]
@@ -5805,9 +5805,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   policyName: hotupgrade-operator-replicaset-version
   validationActions: [Deny, Audit]
@@ -5828,9 +5828,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   policyName: hotupgrade-operator-statefulset-version
   validationActions: [Deny, Audit]
@@ -5849,9 +5849,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   policyName: hotupgrade-operator-daemonset-version
   validationActions: [Deny, Audit]
@@ -5871,9 +5871,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   policyName: hotupgrade-watch-deployment.hotupgrade.hotupgrade-system
   validationActions: [Audit]
@@ -5890,9 +5890,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   policyName: hotupgrade-watch-replicaset.hotupgrade.hotupgrade-system
   validationActions: [Audit]
@@ -5909,9 +5909,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   policyName: hotupgrade-watch-statefulset.hotupgrade.hotupgrade-system
   validationActions: [Audit]
@@ -5928,9 +5928,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   policyName: hotupgrade-watch-daemonset.hotupgrade.hotupgrade-system
   validationActions: [Audit]
@@ -5946,9 +5946,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.5.0
+    helm.sh/chart: hotupgrade-0.6.0
 spec:
   policyName: hotupgrade-operator-webhook
   validationActions: [Deny, Audit]

@@ -4,7 +4,7 @@ import argparse
 from typing import Any
 
 # pyproject.toml reads it from here. importlib.metadata would cost each agent 1 MB of memory.
-VERSION = "0.5.0"
+VERSION = "0.6.0"
 
 
 def installed() -> str:
