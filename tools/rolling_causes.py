@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from hotupgrade_operator.release.delivery.checks import pod_checks, table
 from hotupgrade_operator.release.model.causes import CauseId as Id
 from hotupgrade_operator.release.model.condition import Reason
-from hotupgrade_operator.release.model.delivery import HOT, OVERLAPPING, STOPPING, Cause
+from hotupgrade_operator.release.model.delivery import HOT, OVERLAPPING, STOPPING, FallbackReason
 
 Cures = dict[str, str]  # by their cause
 
@@ -477,7 +477,7 @@ OTHERS: dict[Id, tuple[str, ...]] = {
         (Reason.WORKLOAD_ROLLING,),
     ),
     Id.NO_RUNNING_POD: (Reason.WORKLOAD_ROLLING, Reason.SCALED_TO_ZERO),
-    Id.RESOURCE_SHORTAGE: (Cause.RESOURCE_SHORTAGE.value,),
+    Id.RESOURCE_SHORTAGE: (FallbackReason.RESOURCE_SHORTAGE.value,),
     Id.POD_REPLACED: (Reason.POD_REPLACED,),
     Id.HAS_OWNER: (),
 }
@@ -502,11 +502,11 @@ def tables() -> str:
     sections: dict[str, dict[Id, tuple[str, ...]]] = {title: {} for title in SECTIONS.values()}
     for check in table.CHECKS:
         if check.id:
-            sections[SECTIONS[check.excludes]][check.id] = (check.cause.value,)
+            sections[SECTIONS[check.excludes]][check.id] = (check.reason.value,)
     of_pods = (cause for rows in table.IMAGE_CHECKS.values() for _, cause in rows)
     of_images = (*OF_IMAGES, *of_pods, Id.TOO_MANY_IMAGES)
     sections["When a pod gets the image"] = dict.fromkeys(
-        of_images, (Cause.REQUIRES_RESTART.value,)
+        of_images, (FallbackReason.REQUIRES_RESTART.value,)
     )
     of_running = sections["In a running pod"] = {}
     for _, cause, reason in (row for rows in table.POD_CHECKS.values() for row in rows):

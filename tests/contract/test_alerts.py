@@ -8,7 +8,7 @@ import pytest
 from hotupgrade_agent.telemetry import metrics as agent_metrics
 from hotupgrade_api.analysis_status import MetricPhase
 from hotupgrade_api.resource_status import Phase
-from hotupgrade_operator.release.pods.standing import Standing
+from hotupgrade_operator.release.pods.rollout_state import RolloutState
 from hotupgrade_operator.runtime import metrics as operator_metrics
 from tests.third_party.monitoring_config import ROOT, RULES, alerts, load
 from tests.third_party.prometheus_tools import run
@@ -109,7 +109,7 @@ def test_every_metric_of_ours_on_the_dashboard_exists() -> None:
 def test_phases_standings_and_reasons_in_the_rules_exist() -> None:
     known = {
         "phase": {phase.value for phase in (*Phase, *MetricPhase)},
-        "standing": {standing.value for standing in Standing},
+        "standing": {rollout_state.value for rollout_state in RolloutState},
         # test_docs.py holds that page against the operator's own words.
         "condition": set(re.findall(r"`(\w+)`", REASONS)),
         "reason": set(re.findall(r"`(\w+)`", REASONS)),

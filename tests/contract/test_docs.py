@@ -13,8 +13,8 @@ from hotupgrade_api.resource_status import Phase
 from hotupgrade_kubectl.lint.finding import Severity
 from hotupgrade_operator.release.model.causes import CauseId
 from hotupgrade_operator.release.model.condition import ConditionType, PreflightCheck, Reason
-from hotupgrade_operator.release.model.delivery import Cause
-from hotupgrade_operator.release.pods.standing import REPORTED
+from hotupgrade_operator.release.model.delivery import FallbackReason
+from hotupgrade_operator.release.pods.rollout_state import REPORTED
 from tests.contract.surface.reasons import reasons
 from tests.unit.kubectl.linted import of_text
 
@@ -71,9 +71,9 @@ def test_every_failure_reason_is_explained(reason: str) -> None:
     assert f"| `{reason}` |" in REASONS
 
 
-@pytest.mark.parametrize("standing", [s.value for s in REPORTED])
-def test_every_standing_of_a_pod_is_explained(standing: str) -> None:
-    assert f"| `{standing}` |" in REASONS
+@pytest.mark.parametrize("rollout_state", [s.value for s in REPORTED])
+def test_every_standing_of_a_pod_is_explained(rollout_state: str) -> None:
+    assert f"| `{rollout_state}` |" in REASONS
 
 
 @pytest.mark.parametrize("word", [*ConditionType, *sorted(reasons() - {Reason.NOT_IMPLEMENTED})])
@@ -170,8 +170,8 @@ def test_figures_of_the_readme_are_those_of_their_section() -> None:
         assert [each for each in figures if f"| {each} " not in by_anchor[anchor]] == []
 
 
-@pytest.mark.parametrize("cause", Cause)
-def test_every_reason_for_a_rolling_update_has_a_cure(cause: Cause) -> None:
+@pytest.mark.parametrize("cause", FallbackReason)
+def test_every_reason_for_a_rolling_update_has_a_cure(cause: FallbackReason) -> None:
     assert f"| `{cause.value}` |" in (ROOT / "docs/rolling-updates.md").read_text()
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from hotupgrade_operator.objects.kube.field_names import TYPES
-from hotupgrade_operator.release.delivery.checks.fields import FIELDS, Checked, NoConcern
+from hotupgrade_operator.release.delivery.checks.fields import FIELDS, Checked, NotApplicable
 from hotupgrade_operator.release.delivery.checks.table import CHECKS, POD_CHECKS, STOP_FIRST_CHECKS
 
 TESTS = Path(__file__).parents[1]
@@ -51,5 +51,5 @@ def test_every_named_test_exists():
     for path in TESTS.rglob("test_*.py"):
         known |= {str(path.relative_to(TESTS)), *re.findall(r"def (test_\w+)", path.read_text())}
     assert {
-        each.test for each in FIELDS.values() if not isinstance(each, NoConcern)
+        each.test for each in FIELDS.values() if not isinstance(each, NotApplicable)
     } - known == set()

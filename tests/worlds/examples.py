@@ -56,7 +56,7 @@ def assessed(wanted: HotUpgradeSpec, **changes: object) -> AssessedPod:
     pods = (msgspec.structs.replace(pod("web-1"), **changes),)
     seen = Observation("d", "web", "u", 1, wanted, HotUpgradeStatus(), pods)
     decided = delivery(facts_of(wanted, seen.workload))
-    return assess(seen, Release.NAMED, wanted, decided, NOW, missed_stay=False)[0]
+    return assess(seen, Release.NAMED, wanted, decided, NOW, uninjected_pods_stay=False)[0]
 
 
 def template_of(*containers, init=(), within=None):

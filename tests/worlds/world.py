@@ -128,7 +128,7 @@ class World(SimulatedAgents, SimulatedWorkload):
 
     def store(self, action: StoreVersion) -> None:
         self.stored_for |= {*action.pods}
-        if action.of_hold:
+        if action.in_hold:
             self.change_hold(touched=action.touched)
         else:
             self.change_workload(data_version=action.named)

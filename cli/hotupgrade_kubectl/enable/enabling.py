@@ -180,7 +180,9 @@ def with_findings(found: ReleasePlan, status: HotUpgradeStatus) -> ReleasePlan:
     def of(level: PreflightLevel) -> tuple[manifests.Obstacle, ...]:
         return tuple(
             manifests.Obstacle(
-                manifests.Cause.REQUIRES_RESTART, manifests.Finding(each.field, each.message), check
+                manifests.FallbackReason.REQUIRES_RESTART,
+                manifests.Finding(each.field, each.message),
+                check,
             )
             for each in status.preflight
             for check in (PreflightCheck.ADMISSION, PreflightCheck.INJECTION)

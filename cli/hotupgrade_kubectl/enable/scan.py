@@ -26,7 +26,7 @@ from hotupgrade_operator.for_plugin.manifests import (
     CauseId,
     Finding,
     NotInjected,
-    Predicted,
+    Prediction,
     ReleasePlan,
     Way,
 )
@@ -207,7 +207,7 @@ def _scan_workload(row: WorkloadResult, workload: _Workload) -> WorkloadResult:
     except NotInjected as error:
         words = str(error).removeprefix("cannot inject: ").partition(", ")[0].partition(": ")[0]
         return _rolling_result(
-            row, Way.ROLLING, [Predicted("", str(error), "", False, CauseId.NO_LAUNCHER, words)]
+            row, Way.ROLLING, [Prediction("", str(error), "", False, CauseId.NO_LAUNCHER, words)]
         )
     except CANNOT_PLAN as error:
         return _rolling_result(
@@ -225,7 +225,7 @@ def _scan_workload(row: WorkloadResult, workload: _Workload) -> WorkloadResult:
         return msgspec.structs.replace(_hot_result(row, plan), enable=enable)
     row = _rolling_result(row, plan.delivery.way, obstacles)
     first, reasons = plan.delivery.obstacles[0], _stop_first_reasons(plan)
-    if first.cause is manifests.Cause.NO_OVERLAP or row.cause == CauseId.POD_CANNOT_STOP:
+    if first.reason is manifests.FallbackReason.NO_OVERLAP or row.cause == CauseId.POD_CANNOT_STOP:
         row = msgspec.structs.replace(row, why=f"{row.why}, and {_short_reason(reasons[0], plan)}")
     return msgspec.structs.replace(row, enable=_suggest_enable_command(workload, plan))
 
@@ -301,7 +301,7 @@ def _stop_first_reasons(plan: ReleasePlan) -> list[Finding]:
 
 def _short_reason(found: Finding, plan: ReleasePlan | None = None) -> str:
     """Pass `plan` with a reason to stop first, so that a guess is worded as one."""
-    if isinstance(found, Predicted) and found.words:
+    if isinstance(found, Prediction) and found.words:
         return found.words
     if plan and found.id == CauseId.ONE_IDENTITY:
         service, _, evidence = plan.facts.identity_sign.partition(" (")

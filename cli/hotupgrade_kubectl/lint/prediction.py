@@ -1,6 +1,6 @@
 """Pure: adds the causes of a rolling update that manifests show, but the operator's table does not.
 
-The operator's foreseen.py has those that a pod template shows alone. The others need the objects
+The operator's predictions.py has those that a pod template shows alone. The others need the objects
 around it. Each gets the ID that the status would show.
 """
 
@@ -23,9 +23,9 @@ from hotupgrade_operator.for_plugin.manifests import (
     Assumptions,
     CauseId,
     Obstacle,
-    Predicted,
+    Prediction,
     ReleasePlan,
-    foreseen,
+    predictions,
 )
 from hotupgrade_operator.for_plugin.objects import Template, Workload, label_selections
 
@@ -79,7 +79,7 @@ def predict_release(
     found = [each for check in checks for each in check(case)]
     is_explained = plan.delivery.obstacles or not all(each.warning for each in found)
     if status and status.delivery.way not in HOT_WAYS and not is_explained:
-        found += [Predicted("", status.delivery.message, id=status.delivery.cause)]
+        found += [Prediction("", status.delivery.message, id=status.delivery.cause)]
     return _with_predictions(plan, found)
 
 
@@ -108,9 +108,9 @@ def _status(template: Template, namespace: str, index: Index) -> HotUpgradeStatu
     return status if is_known else None
 
 
-def _with_predictions(plan: ReleasePlan, found: list[Predicted]) -> ReleasePlan:
+def _with_predictions(plan: ReleasePlan, found: list[Prediction]) -> ReleasePlan:
     """Adds the predicted obstacles and warnings after those of the operator's table."""
-    every = [Obstacle(manifests.Cause.REQUIRES_RESTART, each) for each in found]
+    every = [Obstacle(manifests.FallbackReason.REQUIRES_RESTART, each) for each in found]
     before = plan.delivery
     obstacles = before.obstacles + tuple(each for each in every if not each.finding.warning)
     warnings = before.warnings + tuple(each for each in every if each.finding.warning)
@@ -119,25 +119,25 @@ def _with_predictions(plan: ReleasePlan, found: list[Predicted]) -> ReleasePlan:
     return replace(plan, delivery=replace(before, way=way, obstacles=obstacles, warnings=warnings))
 
 
-def _not_followed(case: _Case) -> Iterator[Predicted]:
+def _not_followed(case: _Case) -> Iterator[Prediction]:
     spec = case.plan.facts.spec
     if spec.artifact is None:
         words = "its HotUpgrade has no artifact"
-        yield Predicted(
+        yield Prediction(
             "spec.artifact", NO_ARTIFACT, FOLLOW, False, CauseId.IMAGE_NOT_FOLLOWED, words
         )
     elif why := problem_of_spec(spec):
-        yield Predicted("", why, id=CauseId.IMAGE_NOT_FOLLOWED, words="its HotUpgrade is invalid")
+        yield Prediction("", why, id=CauseId.IMAGE_NOT_FOLLOWED, words="its HotUpgrade is invalid")
 
 
-def _no_label(case: _Case) -> Iterator[Predicted]:
+def _no_label(case: _Case) -> Iterator[Prediction]:
     if LABEL_NAME not in case.template.metadata.labels and not case.plan.delivery.obstacles:
         field, remedy = "spec.template.metadata.labels", "set it to the HotUpgrade's name"
         why, words = f"lacks {LABEL_NAME}", f"its pods lack the label {LABEL_NAME}"
-        yield Predicted(field, why, remedy, id=CauseId.NO_LAUNCHER, words=words)
+        yield Prediction(field, why, remedy, id=CauseId.NO_LAUNCHER, words=words)
 
 
-def _blocked_agent(case: _Case) -> Iterator[Predicted]:
+def _blocked_agent(case: _Case) -> Iterator[Prediction]:
     where, labels = case.document.namespace, case.template.metadata.labels
     policies = expectation.policies(where, case.index)
     names = (
@@ -149,10 +149,10 @@ def _blocked_agent(case: _Case) -> Iterator[Predicted]:
         remedy = "`enable` opens it, if you may create NetworkPolicies"
         remedy = "set spec.networkPolicy.mode to Manage" if case.is_enabled else remedy
         why = network.describe(names)
-        yield Predicted("", why, remedy, not case.is_enabled, CauseId.NETWORK_POLICY)
+        yield Prediction("", why, remedy, not case.is_enabled, CauseId.NETWORK_POLICY)
 
 
-def _unprepared_stop(case: _Case) -> Iterator[Predicted]:
+def _unprepared_stop(case: _Case) -> Iterator[Prediction]:
     """As `unable_pod` of the table. The webhook cannot know that an app listens nowhere."""
     plan, app = case.plan, case.plan.facts.app
     probes = {app.readiness_probe, app.liveness_probe, app.startup_probe}
@@ -160,30 +160,32 @@ def _unprepared_stop(case: _Case) -> Iterator[Predicted]:
     if plan.delivery.stops_first and needs_more and not plan.record.stop_first:
         why = f"its pods are not created to stop first ({plan.delivery.reasons[0].finding.fact})"
         remedy = "set spec.handoff.overlap to Never, and name no host in a probe"
-        yield Predicted("", why, remedy, id=CauseId.POD_CANNOT_STOP)
+        yield Prediction("", why, remedy, id=CauseId.POD_CANNOT_STOP)
 
 
-def _shared_account(case: _Case) -> Iterator[Predicted]:
+def _shared_account(case: _Case) -> Iterator[Prediction]:
     facts, namespace = case.plan.facts, case.document.namespace
     if case.plan.delivery.may_overlap and facts.spec.handoff.checks_overlap:
         binding = expectation.api_binding(case.template, facts.app, namespace, case.index)
         if binding:
             why = f"if the app uses {binding} to call {manifests.KUBERNETES}, it must stop first"
-            yield Predicted("", why, warning=True, id=CauseId.ONE_IDENTITY)
+            yield Prediction("", why, warning=True, id=CauseId.ONE_IDENTITY)
 
 
-def _template_causes(case: _Case) -> Iterator[Predicted]:
+def _template_causes(case: _Case) -> Iterator[Prediction]:
     pod, name = objects.pod_of(case.template)["spec"], case.template.spec.runtime_class_name
     if why := manifests.port_conflict(pod, {AGENT_PORT, METRICS_PORT}):
-        yield Predicted("", why, id=CauseId.NO_LAUNCHER, words="it uses a port of the agent")
+        yield Prediction("", why, id=CauseId.NO_LAUNCHER, words="it uses a port of the agent")
     known = case.index.find("node.k8s.io", "RuntimeClass", "", name)
-    yield from foreseen.predict_for_pods(
+    yield from predictions.predict_for_pods(
         case.plan.facts, str(known.value.get("handler")) if known else ""
     )
-    yield from foreseen.predict_without_inspection(case.plan.facts)  # as with the chart's defaults
+    yield from predictions.predict_without_inspection(
+        case.plan.facts
+    )  # as with the chart's defaults
 
 
-def _autoscalers(case: _Case) -> Iterator[Predicted]:
+def _autoscalers(case: _Case) -> Iterator[Prediction]:
     plan, namespace = case.plan, case.document.namespace
     if found := expectation.autoscalers(plan.facts.spec.workload_ref, namespace, case.index):
         ranges, stops = [*plan.expected.limit_ranges], not plan.delivery.may_overlap
@@ -192,13 +194,13 @@ def _autoscalers(case: _Case) -> Iterator[Predicted]:
         for each in features.obstacles_of_autoscalers(found, plan.facts.spec, pod):
             is_misread = each.id == CauseId.INJECTION_SUSPENDED
             words = "an autoscaler would misread its pods" * is_misread
-            yield Predicted(each.field, each.message, each.remedy, id=each.id, words=words)
+            yield Prediction(each.field, each.message, each.remedy, id=each.id, words=words)
 
 
-def _next_image(case: _Case) -> Iterator[Predicted]:
-    yield from foreseen.predict_for_next_image(case.plan.facts)
+def _next_image(case: _Case) -> Iterator[Prediction]:
+    yield from predictions.predict_for_next_image(case.plan.facts)
     document, labels = case.document, case.template.metadata.labels
-    with_version = foreseen.labels_with_version(case.plan.facts)
+    with_version = predictions.labels_with_version(case.plan.facts)
     own = document.read(label_selections.SelectingWorkload) if with_version else None
     if own is None:
         return
@@ -209,16 +211,16 @@ def _next_image(case: _Case) -> Iterator[Predicted]:
         selections = (*own.selections(document.kind, is_own=True), *others)
         if user := next((each.by for each in selections if each.used_keys([key], [labels])), ""):
             text, remedy = f"{found.message}, and {user} selects on it", "remove the label there"
-            yield Predicted(found.field, text, remedy, id=CauseId.LABEL_IN_USE)
+            yield Prediction(found.field, text, remedy, id=CauseId.LABEL_IN_USE)
         elif key in read:
             text = f"{found.message}, and a container reads it"
             words = "a container reads the version label"
-            yield Predicted(found.field, text, id=CauseId.TEMPLATE_CHANGED, words=words)
+            yield Prediction(found.field, text, id=CauseId.TEMPLATE_CHANGED, words=words)
         elif key not in objects.HARMLESS_LABELS:
             yield replace(found, warning=case.is_enabled)  # its chart may list the label
 
 
-Check = Callable[[_Case], Iterator[Predicted]]
+Check = Callable[[_Case], Iterator[Prediction]]
 HOT_UPGRADE_CHECKS: tuple[Check, ...] = (_not_followed, _no_label)
 POD_CHECKS: tuple[Check, ...] = (
     _template_causes,

@@ -10,9 +10,9 @@ from hotupgrade_api.spec import AutoscalingMode
 from hotupgrade_api.strategy import StrategyType
 from hotupgrade_operator.admission.future_pod import future_size, injection_for
 from hotupgrade_operator.admission.injection.eligibility import NotInjected
-from hotupgrade_operator.features.autoscalers.misreadings import PodSize, foreseen_obstacles
+from hotupgrade_operator.features.autoscalers.misreadings import PodSize, predicted_obstacles
 from hotupgrade_operator.features.autoscalers.resource_autoscaler import ResourceAutoscaler
-from hotupgrade_operator.release.delivery.checks import foreseen
+from hotupgrade_operator.release.delivery.checks import predictions
 from hotupgrade_operator.release.delivery.checks.facts import Facts
 from hotupgrade_operator.release.delivery.checks.table import delivery
 from hotupgrade_operator.release.model.causes import CauseId
@@ -53,12 +53,12 @@ def workload_warnings(facts: Facts, settings: Settings) -> list[str]:
         return []
     found = delivery(facts)
     every = [each.finding for each in found.obstacles if each.finding.id not in NOT_REPEATED]
-    every += foreseen.predict_for_pods(facts)
+    every += predictions.predict_for_pods(facts)
     if not settings.inspect_images:
-        every += foreseen.predict_without_inspection(facts)
+        every += predictions.predict_without_inspection(facts)
     if follows_workload(facts.spec.artifact):
-        every += foreseen.predict_for_next_image(facts)
-        every += foreseen.unlisted_labels(facts, settings.version_labels)
+        every += predictions.predict_for_next_image(facts)
+        every += predictions.unlisted_labels(facts, settings.version_labels)
     try:
         _size(facts, settings)
     except (NotInjected, ValueError) as error:
@@ -80,7 +80,7 @@ def autoscaler_warnings(
         size, stops_first = size or _size(facts, settings), not delivery(facts).may_overlap
     except NotInjected, ValueError:
         return []  # `workload_warnings` says why
-    return as_warnings(foreseen_obstacles(autoscalers, facts.spec, size, stops_first=stops_first))
+    return as_warnings(predicted_obstacles(autoscalers, facts.spec, size, stops_first=stops_first))
 
 
 def measured_autoscaler_warnings(status: HotUpgradeStatus) -> list[str]:

@@ -24,7 +24,7 @@ from hotupgrade_operator.release.model.observation import Observation, PodObserv
 from hotupgrade_operator.release.model.resolution import Invalid
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.pods.agent_activity import is_idle
-from hotupgrade_operator.release.pods.standing import Standing
+from hotupgrade_operator.release.pods.rollout_state import RolloutState
 from hotupgrade_operator.release.rollout.outcome.settle import settle
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.status.describe import describe
@@ -66,7 +66,7 @@ class IdleTracker:
         reconciles = self._idle[key].reconciles + 1 if key in self._idle else 1
         seconds = full_reconcile_seconds(wanted, plan, len(self._idle))
         until = now + seconds * random.uniform(0.8, 1.2)  # noqa: S311  (no secret)
-        has_open_pods = plan.standings.has(Standing.WAITING, Standing.FAILED)
+        has_open_pods = plan.rollout_states.has(RolloutState.WAITING, RolloutState.FAILED)
         retries = plan.overdue or plan.memory.sources or has_open_pods
         idle = not retries and all(_is_idle(pod) for pod in wanted.pods)
         self._idle[key] = _Idle(reconciles, wanted.seen, views, plan.network, idle, until)

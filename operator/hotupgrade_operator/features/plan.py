@@ -13,7 +13,7 @@ from hotupgrade_operator.features.autoscalers.holding import NO_AUTOSCALERS, Aut
 from hotupgrade_operator.features.routes.observed_route import NO_TRAFFIC, TrafficView
 from hotupgrade_operator.features.routes.weights import with_route_patches
 from hotupgrade_operator.release.model.wanted import Wanted
-from hotupgrade_operator.release.pods.standing import find_standings
+from hotupgrade_operator.release.pods.rollout_state import find_rollout_states
 from hotupgrade_operator.release.rollout import plan, requests
 from hotupgrade_operator.release.rollout.catch_up import update_memory
 
@@ -34,7 +34,7 @@ NO_VIEWS = Views()
 def make_plan(wanted: Wanted, views: Views = NO_VIEWS) -> plan.Plan:
     lacks_verdict = request_plan.last_upgrade_may_fail(wanted, views.errors)
     wanted = requests.handle(update_memory(wanted, lacks_verdict=lacks_verdict))
-    standings = find_standings(wanted, wanted.target)
-    wanted = wanted.using_memory(record(wanted, standings, views.measurements, wanted.now))
-    wanted = request_plan.record(wanted, standings, views.errors)
-    return with_route_patches(wanted, views.routes, plan.make(wanted, standings))
+    rollout_states = find_rollout_states(wanted, wanted.target)
+    wanted = wanted.using_memory(record(wanted, rollout_states, views.measurements, wanted.now))
+    wanted = request_plan.record(wanted, rollout_states, views.errors)
+    return with_route_patches(wanted, views.routes, plan.make(wanted, rollout_states))

@@ -17,8 +17,8 @@ from hotupgrade_operator.features.analysis.templates import TemplateError, templ
 from hotupgrade_operator.features.autoscalers.misreadings import (
     Misreading,
     PodSize,
-    foreseen_obstacles,
     misreadings,
+    predicted_obstacles,
 )
 from hotupgrade_operator.features.autoscalers.resource_autoscaler import (
     KINDS,
@@ -143,7 +143,7 @@ def obstacles_of_autoscalers(
     autoscalers: Collection[ResourceAutoscaler], spec: HotUpgradeSpec, pod: FuturePod
 ) -> list[Finding]:
     """Raises NotInjected and msgspec.DecodeError."""
-    return foreseen_obstacles(autoscalers, spec, _size(spec, pod), stops_first=pod.stops_first)
+    return predicted_obstacles(autoscalers, spec, _size(spec, pod), stops_first=pod.stops_first)
 
 
 def _size(spec: HotUpgradeSpec, pod: FuturePod) -> PodSize:

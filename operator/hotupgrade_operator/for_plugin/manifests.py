@@ -18,16 +18,16 @@ from hotupgrade_operator.objects.kube.limit_range import with_defaults as with_d
 from hotupgrade_operator.objects.kube.pod_template import Template
 from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.workload import Workload
-from hotupgrade_operator.release.delivery.checks import foreseen, overlap_checks
+from hotupgrade_operator.release.delivery.checks import overlap_checks, predictions
 from hotupgrade_operator.release.delivery.checks.facts import Facts
-from hotupgrade_operator.release.delivery.checks.foreseen import Predicted
 from hotupgrade_operator.release.delivery.checks.image_process import unknown_stop_signal
+from hotupgrade_operator.release.delivery.checks.predictions import Prediction
 from hotupgrade_operator.release.delivery.checks.table import delivery, distance_from_hot
 from hotupgrade_operator.release.delivery.checks.workload_checks import owner
 from hotupgrade_operator.release.model.causes import WORDS, CauseId
 from hotupgrade_operator.release.model.delivery import (
-    Cause,
     Delivery,
+    FallbackReason,
     Finding,
     Obstacle,
     Way,
@@ -95,7 +95,7 @@ def plan_release(
     template, ranges = workload.spec.template, expected.limit_ranges
     record = _injection_record(template, spec, not found.may_overlap, ranges)
     if record.no_twin or expected.alone:
-        facts = replace(facts, no_twin=record.no_twin, alone=expected.alone)
+        facts = replace(facts, no_twin=record.no_twin, no_overlap=expected.alone)
         found = delivery(facts)
     return ReleasePlan(facts, found, record, expected)
 

@@ -41,8 +41,8 @@ def command_of_image(app: Object, injection: Injection, restart: int) -> list[st
         )
     config = view.find(image)
     command = config.command(has_arguments) if config else None
-    if command is None and view.of_enable and view.of_enable.ref == image:
-        command = view.of_enable.command(has_arguments)
+    if command is None and view.config_at_enable and view.config_at_enable.ref == image:
+        command = view.config_at_enable.command(has_arguments)
     if command or (command is not None and has_arguments):
         return command
     if command is not None:

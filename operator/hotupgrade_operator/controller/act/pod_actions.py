@@ -265,7 +265,7 @@ class PodActions:
         known = both and (both.app or both.twin)
         files = known.mounted_files if known else []
         checker = image_checker(action.name, action.image, app, files)
-        if action.beside:
+        if action.in_own_pod:
             # After any change of a pod, the kubelet updates its ConfigMap and Secret volumes.
             await self._annotate(action, pod, {ANNOTATION_CHECK: action.name})
             is_created = await self._short_lived_pods.check(seen, whole, app, checker)

@@ -145,7 +145,7 @@ class WorkloadActions:
         """Stores the version for new pods. If the operator may not write it, a rolling update
         delivers the version instead."""
         seen, ref = wanted.seen, wanted.spec.workload_ref
-        if not action.of_hold:
+        if not action.in_hold:
             await self._cluster.store_data_version(seen.namespace, ref, action.named)
             return
         held, hold = self._cluster.held_rollouts[ref.kind], seen.workload.hold
@@ -217,7 +217,7 @@ class WorkloadActions:
             pod = self._pods.find(wanted.seen.namespace, observed.name)
             own = pod.metadata.labels if pod else labels
             changed = {k: labels.get(k) for k in keys if own.get(k) != labels.get(k)}
-            if pod and changed and not observed.is_ending:
+            if pod and changed and not observed.is_shutting_down:
                 async with self._label_limit:
                     self._pods.update(await self._cluster.label_pod(pod.key, changed))
 

@@ -113,10 +113,10 @@ class InjectionObserver:
         """Repeats the dry runs while pods are missing or refused, at growing intervals."""
         image = (self._settings.agent_image, *self._settings.agent_pull_secrets)
         text, now = repr((seen.uid, seen.generation, *image)), clock.monotonic()
-        occasion = hashlib.sha256(text.encode()).hexdigest()[:10]
+        retry_key = hashlib.sha256(text.encode()).hexdigest()[:10]
         memory = self._memories.get(seen.key)
-        if memory is None or memory.view.occasion != occasion:
-            memory = _Memory(InjectionView(occasion, seen.status.injection.refused))
+        if memory is None or memory.view.retry_key != retry_key:
+            memory = _Memory(InjectionView(retry_key, seen.status.injection.refused))
             self._memories[seen.key] = memory
         is_due = not memory.checked_at or _seconds_left(seen, memory, now) <= 0
         # A slow webhook must not delay the commands of pods that are being upgraded.
@@ -138,7 +138,7 @@ class InjectionObserver:
         app = seen.workload.app(seen.spec.container).name
         injected = await client.create(seen.namespace, to_inject(pod, seen.name, app))
         if unknown := _why_unknown(injected, injection.lacks_pods(seen)):
-            return InjectionView(last.occasion, seen.status.injection.refused, unknown=unknown)
+            return InjectionView(last.retry_key, seen.status.injection.refused, unknown=unknown)
         quotas, replaced = await client.quotas(seen.namespace), list[Object]()
         memory.has_quota = bool(quotas) or injected.is_over_quota
         selected = workload["spec"]["selector"].get("matchLabels")
@@ -151,7 +151,7 @@ class InjectionObserver:
         why = why or await self._change_of_app(seen, injected, without, app)
         unknown = injected.error if injected.has_failed and not why else ""
         is_confirmed = bool(last.refused) or not why
-        return InjectionView(last.occasion, why, is_confirmed=is_confirmed, unknown=unknown)
+        return InjectionView(last.retry_key, why, is_confirmed=is_confirmed, unknown=unknown)
 
     async def _change_of_app(
         self, seen: Observation, injected: DryRun, without: DryRun, app: str

@@ -26,8 +26,8 @@ from hotupgrade_operator.release.model.image_source import tag_of
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.revisions import entry, version_name
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
+from hotupgrade_operator.release.pods.rollout_state import RolloutState, RolloutStates
 from hotupgrade_operator.release.pods.stability import is_stable
-from hotupgrade_operator.release.pods.standing import Standing, Standings
 from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, Goal
 from hotupgrade_operator.release.rollout.pace.step_share import has_switched
 from hotupgrade_operator.release.rollout.plan import Plan
@@ -37,7 +37,7 @@ MAX_NEW_PODS, MAX_OLD_PODS = 16, 8  # to read, whatever the workload's size
 AFTER_ROLLBACK_SECONDS = 30.0
 LONG_AGO = datetime.fromtimestamp(0, UTC)
 FINAL = (ErrorsPhase.FAILED, ErrorsPhase.WAIVED)
-UNSWITCHED = (Standing.WAITING, Standing.RUNNING, Standing.NOT_CAPABLE)
+UNSWITCHED = (RolloutState.WAITING, RolloutState.RUNNING, RolloutState.NOT_CAPABLE)
 
 
 @dataclass(frozen=True)
@@ -88,22 +88,24 @@ def written_criteria(spec: HotUpgradeSpec) -> frozenset[Criterion]:
     return frozenset(criterion for each in wanted for criterion in criteria_of(each))
 
 
-def record(wanted: Wanted, standings: Standings, watch: WatchView | None) -> Wanted:
+def record(wanted: Wanted, rollout_states: RolloutStates, watch: WatchView | None) -> Wanted:
     """Copies the watcher's findings to the status, and notes whether the release must wait for its
     verdict."""
     wanted, rollout = second_try.with_second_try(wanted), _own_rollout(wanted)
     release = rollout or _watched_upgrade(wanted)
-    has_version = is_stable(wanted, standings) and not (rollout and wanted.seen.workload.rolling)
+    has_version = is_stable(wanted, rollout_states) and not (
+        rollout and wanted.seen.workload.rolling
+    )
     found, is_open = watch.reported if watch else NO_ERRORS, False
     if watch and release and _should_compare(wanted, release):
         is_read = _is_same(watch.release, release)
-        is_open = (watch.is_open or not is_read) and _has_new_pod(wanted, standings, rollout)
+        is_open = (watch.is_open or not is_read) and _has_new_pod(wanted, rollout_states, rollout)
         if is_read:
             wanted = _with_extended_window(wanted, watch.since)
             found = watch.latest if has_version and not is_open else found
     wanted = wanted.using_memory(_with_findings(wanted, rollout, found))
     if release and wanted.memory.second_try.version:
-        wanted = _in_second_try(wanted, release, standings, has_version=has_version)
+        wanted = _in_second_try(wanted, release, rollout_states, has_version=has_version)
     # Only the next observation shows a failed rollout as held.
     has_failed = rollout is not None and wanted.memory.errors.phase is ErrorsPhase.FAILED
     is_ended_by_user = wanted.memory.window_started_at == EPOCH and rollout is None
@@ -136,12 +138,14 @@ def _should_compare(wanted: Wanted, release: ErrorsStatus) -> bool:
     return default_criterion(wanted.spec) is not None and not is_final
 
 
-def _has_new_pod(wanted: Wanted, standings: Standings, rollout: ErrorsStatus | None) -> bool:
+def _has_new_pod(
+    wanted: Wanted, rollout_states: RolloutStates, rollout: ErrorsStatus | None
+) -> bool:
     """Returns whether the new version serves in a pod whose agent can be asked, now or soon."""
     if rollout:
-        pods = [pod for pod in wanted.staying_pods if pod.ready and _image(pod) == rollout.image]
+        pods = [pod for pod in wanted.active_pods if pod.ready and _image(pod) == rollout.image]
     else:
-        pods = [pod for pod, standing in standings if has_switched(pod, standing)]
+        pods = [pod for pod, rollout_state in rollout_states if has_switched(pod, rollout_state)]
     return any(pod.is_agent_starting or (pod.responds if rollout else pod.agent) for pod in pods)
 
 
@@ -160,7 +164,7 @@ def _with_extended_window(wanted: Wanted, since: str) -> Wanted:
 
 
 def _in_second_try(
-    wanted: Wanted, release: ErrorsStatus, standings: Standings, *, has_version: bool
+    wanted: Wanted, release: ErrorsStatus, rollout_states: RolloutStates, *, has_version: bool
 ) -> Wanted:
     """Watches the rolling update that retries a release. A failure is stored as a failure of
     requests, because that also stops the workload's own rollout. An image that is rolled out in
@@ -173,7 +177,7 @@ def _in_second_try(
         return wanted.with_memory(errors=failed, awaits_verdict=True)
     if wanted.release.holds_rollout:
         return wanted
-    return second_try.with_window(wanted, standings, has_version=has_version)
+    return second_try.with_window(wanted, rollout_states, has_version=has_version)
 
 
 def _with_findings(wanted: Wanted, release: ErrorsStatus | None, found: ErrorsStatus) -> Memory:
@@ -210,17 +214,19 @@ def survey_of(wanted: Wanted, plan: Plan, now: datetime) -> Survey | None:
     if not (default or written_criteria(wanted.spec)):
         return None
     new = (
-        Asked(pod, pod.agent.revision if standing is Standing.DONE else plan.target.revision)
-        for pod, standing in plan.standings
-        if has_switched(pod, standing) and pod.agent
+        Asked(
+            pod, pod.agent.revision if rollout_state is RolloutState.DONE else plan.target.revision
+        )
+        for pod, rollout_state in plan.rollout_states
+        if has_switched(pod, rollout_state) and pod.agent
     )
     new_pods = tuple(islice(new, MAX_NEW_PODS))
     if not (new_pods or plan.fallback or memory.awaits_verdict):
         return None
     old = (
         Asked(pod)
-        for pod, standing in plan.standings
-        if standing in UNSWITCHED and pod.responds and not has_switched(pod, standing)
+        for pod, rollout_state in plan.rollout_states
+        if rollout_state in UNSWITCHED and pod.responds and not has_switched(pod, rollout_state)
     )
     return Survey(
         _stored_findings(memory, release),
@@ -275,7 +281,7 @@ def _survey_of_own_rollout(wanted: Wanted, rollout: ErrorsStatus) -> Survey | No
     default, good = default_criterion(wanted.spec), wanted.memory.last_stable_image
     if default is None or wanted.memory.errors.phase in FINAL:
         return None
-    pods = [(pod, _image(pod)) for pod in wanted.staying_pods if pod.responds]
+    pods = [(pod, _image(pod)) for pod in wanted.active_pods if pod.responds]
     serving = (pod for pod, image in pods if image == rollout.image and pod.ready)
     new = (Asked(pod, pod.agent.revision) for pod in serving if pod.agent)
     old = (Asked(pod) for pod, image in pods if image == good)
@@ -307,7 +313,11 @@ def _survey_after_rollback(wanted: Wanted, plan: Plan, now: datetime) -> Survey 
         return None
     if (left := AFTER_ROLLBACK_SECONDS - seconds_since(rejected.time, now)) <= 0:
         return None
-    back = (pod for pod, standing in plan.standings if standing is Standing.DONE and pod.responds)
+    back = (
+        pod
+        for pod, rollout_state in plan.rollout_states
+        if rollout_state is RolloutState.DONE and pod.responds
+    )
     pods = tuple(map(Asked, islice(back, MAX_OLD_PODS)))
     names = version_name(errors.revision, "", memory), _stable_name(memory)
     retry = command("retry", wanted.seen.key)

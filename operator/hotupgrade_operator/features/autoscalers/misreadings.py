@@ -153,10 +153,10 @@ def overlap_reading(
         if (target := _target_use(metric, size))
         if added[metric.resource] > target * least[metric.resource]
     ]
-    of_memory = min((name for resource, name, _ in found if resource == "memory"), default="")
+    memory_problem = min((name for resource, name, _ in found if resource == "memory"), default="")
     pods = max((share for resource, _, share in found if resource == "cpu"), default=0)
-    why = of_memory and f"{of_memory} {TAKES_FOR_LOAD}"
-    return OverlapReading(of_memory=why, pods_for_start=float(pods))
+    why = memory_problem and f"{memory_problem} {TAKES_FOR_LOAD}"
+    return OverlapReading(memory_problem=why, pods_per_start=float(pods))
 
 
 def request_readers(
@@ -180,7 +180,7 @@ def request_readers(
     }
 
 
-def foreseen_obstacles(
+def predicted_obstacles(
     autoscalers: Collection[ResourceAutoscaler],
     spec: HotUpgradeSpec,
     size: PodSize,

@@ -38,7 +38,7 @@ from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.release.model.actions import Enlarge, StartUpgrade
 from hotupgrade_operator.release.model.resolution import BadSource, CheckingSource
 from hotupgrade_operator.release.model.wanted import Wanted
-from hotupgrade_operator.release.pods.standing import UNFETCHED, Standing
+from hotupgrade_operator.release.pods.rollout_state import UNFETCHED, RolloutState
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.plan import Plan
 
@@ -184,7 +184,11 @@ def starting_pods(plan: Plan) -> frozenset[str]:
 
 def _fetching_for_upgrade(plan: Plan) -> frozenset[str]:
     """Returns the pods that fetch for an upgrade, or are about to."""
-    moving = (pod for pod, found in plan.standings if found in (Standing.RUNNING, Standing.OTHER))
+    moving = (
+        pod
+        for pod, found in plan.rollout_states
+        if found in (RolloutState.RUNNING, RolloutState.OTHER)
+    )
     fetching = (pod.name for pod in moving if pod.progress and pod.progress.state in UNFETCHED)
     return _starting_to_fetch(plan).union(fetching)
 

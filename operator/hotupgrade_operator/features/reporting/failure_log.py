@@ -128,7 +128,7 @@ def _failed_pod(wanted: Wanted, rejection: Rejection, now: datetime) -> FailureL
             twin = pod.twin.twin if pod.twin else None
             name = twin.name if twin and twin.version.upgrade == progress.id else ""
             return FailureLog(pod=pod.name, twin=name, since=since, until=until)
-        is_fresh = pod.booted == rejection.revision or pod.origin == wanted.target.image != ""
+        is_fresh = pod.started_with == rejection.revision or pod.origin == wanted.target.image != ""
         if is_fresh and pod.created and not pod.ready:
             return FailureLog(pod=pod.name, since=pod.created, until=format_exact_time(now))
     return FailureLog()

@@ -7,7 +7,7 @@ from hotupgrade_api.analysis_status import MetricPhase
 from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.release.model.wanted import Wanted
-from hotupgrade_operator.release.pods.standing import REPORTED, reported_standing
+from hotupgrade_operator.release.pods.rollout_state import REPORTED, reported_state
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.runtime.hot_upgrade_collector import ConditionState, HotUpgradeMetrics
 
@@ -15,12 +15,12 @@ from hotupgrade_operator.runtime.hot_upgrade_collector import ConditionState, Ho
 def hot_upgrade_metrics(wanted: Wanted, plan: Plan, after: HotUpgradeStatus) -> HotUpgradeMetrics:
     """Every value of a label has a series, with 0 if nothing has it: rate() and increase() miss the
     first event of a series that begins with it."""
-    standings = Counter(reported_standing(pod, found) for pod, found in plan.standings)
+    rollout_states = Counter(reported_state(pod, found) for pod, found in plan.rollout_states)
     analysis = Counter(metric.phase for metric in after.analysis)
     return HotUpgradeMetrics(
         phase=after.phase,
         conditions=tuple(ConditionState(c.type, c.status, c.reason) for c in after.conditions),
-        pods={found.value: standings[found] for found in REPORTED},
+        pods={found.value: rollout_states[found] for found in REPORTED},
         revisions=_revisions(wanted),
         weights={
             "stable": after.weights.stable / 100,

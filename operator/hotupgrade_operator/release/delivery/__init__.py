@@ -5,5 +5,5 @@ hot             the new version gets into running pods
 replace         new pods bring it
 data            no older version starts after one that has touched the data, on either way
 orphans.py      what becomes of the pods of a deleted HotUpgrade
-plan_so_far.py  what a way knows of the plan
+partial_plan.py the part of the plan that is decided before a way adds its actions
 """

@@ -18,7 +18,7 @@ from hotupgrade_operator.objects.records.data_version import DataVersion
 from hotupgrade_operator.objects.records.hold import UNTOUCHED, Hold
 from hotupgrade_operator.objects.records.inspection import InspectionRequest, Program
 from hotupgrade_operator.objects.twin_pod import ImageChange
-from hotupgrade_operator.release.model.causes import NO_CAUSE, Why
+from hotupgrade_operator.release.model.causes import NO_CAUSE, Cause
 from hotupgrade_operator.release.model.observation import PodObservation
 from hotupgrade_operator.release.model.resolution import Comparison
 from hotupgrade_operator.release.model.revisions import Target
@@ -33,10 +33,10 @@ class StartUpgrade:
     pod: AssessedPod
     id: str
     target: Target
-    hold: bool  # the new process waits for a weight and a promotion
+    awaits_promotion: bool  # the new process waits for a weight and a promotion
     configuration: Configuration | None = None
     stop_first: StopFirst | None = None
-    drains_at_flip: bool = False
+    drains_at_switch: bool = False
 
 
 @dataclass(frozen=True)
@@ -206,13 +206,13 @@ class ChangeInitImages:
 @dataclass(frozen=True)
 class CheckImage:
     """Pull the image, and check that the app's container could start with it: in an ephemeral
-    container, or, if `beside` is set, in a short-lived pod on the same node."""
+    container, or, if `in_own_pod` is set, in a short-lived pod on the same node."""
 
     command: ClassVar[str] = "CheckImage"
     pod: PodObservation
     name: str
     image: str
-    beside: bool = False
+    in_own_pod: bool = False
 
 
 @dataclass(frozen=True)
@@ -359,7 +359,7 @@ class StoreVersion:
     pods: tuple[str, ...]
     goes_back: bool
     touched: TouchedData = UNTOUCHED
-    of_hold: bool = True
+    in_hold: bool = True
     named: DataVersion | None = None
     guards_data: bool = True  # no pod stops if the write fails
 
@@ -373,7 +373,7 @@ class ReleaseWorkload:
     command: ClassVar[str] = "ReleaseWorkload"
     upgraded: bool
     # The cause for which pods are replaced. Only the history uses it.
-    why: Why = field(default=NO_CAUSE, compare=False)
+    cause: Cause = field(default=NO_CAUSE, compare=False)
     # The controller must replace these pods, whichever template the workload gets next.
     outdated: tuple[PodObservation, ...] = field(default=(), compare=False)
 

@@ -131,7 +131,7 @@ def describe_cause(cause: str) -> str:
 
 
 @dataclass(frozen=True)
-class Why:
+class Cause:
     """A cause with its message. `id` is empty if an earlier release has stored the message."""
 
     id: str = ""
@@ -149,4 +149,4 @@ class Why:
         return msgspec.structs.replace(image, refused=self.text, cause=str(self.id) if self else "")
 
 
-NO_CAUSE = Why()
+NO_CAUSE = Cause()

@@ -23,7 +23,7 @@ class ConditionType(StrEnum):
 
 
 class Reason(StrEnum):
-    """Conditions also have the values of FailureReason, Cause and Standing as reasons."""
+    """The values of FailureReason, FallbackReason and RolloutState are reasons too."""
 
     ABORTED = "Aborted"
     ANALYSIS_ERROR = "AnalysisError"

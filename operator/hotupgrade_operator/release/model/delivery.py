@@ -7,7 +7,7 @@ from enum import Enum
 from hotupgrade_api.artifact import OciScope
 from hotupgrade_operator.objects.app_init_containers import Reruns
 from hotupgrade_operator.objects.kube.rollout_rules import RolloutRules
-from hotupgrade_operator.release.model.causes import NO_CAUSE, CauseId, Why
+from hotupgrade_operator.release.model.causes import NO_CAUSE, Cause, CauseId
 from hotupgrade_operator.release.model.condition import PreflightCheck
 
 
@@ -25,7 +25,7 @@ OVERLAPPING = HOT - STOPPING
 OVERLAP_FIELD = "spec.handoff.overlap"
 
 
-class Cause(Enum):
+class FallbackReason(Enum):
     """Each value is a reason of the condition Fallback."""
 
     ROLLING_UPDATE = "RollingUpdate"  # strategy.type
@@ -64,19 +64,21 @@ class Finding:
 
 @dataclass(frozen=True)
 class Obstacle:
-    cause: Cause
+    reason: FallbackReason
     finding: Finding
     check: PreflightCheck | None = None  # that reports it before a release
-    lasting: bool = False  # a new pod would not get the version either
-    may_pass: bool = False  # the obstacle may be temporary, so the rolling update waits a while
+    is_permanent: bool = False  # a new pod would not get the version either
+    may_be_temporary: bool = (
+        False  # the obstacle may be temporary, so the rolling update waits a while
+    )
 
     @property
     def message(self) -> str:
         return self.finding.text
 
     @property
-    def why(self) -> Why:
-        return Why(self.finding.id, self.message)
+    def cause(self) -> Cause:
+        return Cause(self.finding.id, self.message)
 
 
 Obstacles = Mapping[str, Obstacle]  # the first one of each pod, by its name
@@ -107,8 +109,8 @@ class CheckResults:
         return self.first_cause.text
 
     @property
-    def first_cause(self) -> Why:
-        return self.obstacles[0].why if self.obstacles else NO_CAUSE
+    def first_cause(self) -> Cause:
+        return self.obstacles[0].cause if self.obstacles else NO_CAUSE
 
 
 @dataclass(frozen=True)

@@ -38,8 +38,8 @@ class Route:
 class OverlapReading:
     """What the workload's autoscalers make of a second process, beyond their tolerance."""
 
-    of_memory: str = ""  # which one would add pods that it might never remove
-    pods_for_start: float = 0.0  # how many pods one on CPU would add for each start in its window
+    memory_problem: str = ""  # which one would add pods that it might never remove
+    pods_per_start: float = 0.0  # how many pods one on CPU would add for each start in its window
     # By resource: which one might remove pods if the app's container requested more of it.
     request_readers: Mapping[str, str] = field(default_factory=dict)
 

@@ -14,7 +14,7 @@ from hotupgrade_operator.release.model.memory import Memory
 class ImageView:
     enabled: bool = False  # whether the operator may inspect images
     configs: tuple[ImageConfig, ...] = ()  # of one tag, the newest last
-    of_enable: ImageConfig | None = None  # from which `enable` took spec.command
+    config_at_enable: ImageConfig | None = None  # from which `enable` took spec.command
     image_command: list[str] = field(default_factory=list)  # see the status
     names_stop_signal: bool = False  # the spec does, be it the default
     unknown_stop_signal: str = ""  # why an old process would not get its own
@@ -29,7 +29,7 @@ class ImageView:
             pods_may_wait=not (memory.forbids_overlap and memory.stable_images),
             enabled=enabled,
             configs=tuple(memory.image_configs),
-            of_enable=resource.read_command_from(),
+            config_at_enable=resource.read_command_from(),
             image_command=memory.image_command,
             names_stop_signal=resource.names_stop_signal(),
         )
@@ -51,8 +51,10 @@ class ImageView:
     def own_command(self, spec: HotUpgradeSpec) -> list[str]:
         """Returns spec.command, unless that only repeats the command of an image."""
         of_images: list[list[str] | None] = [self.image_command]
-        if self.of_enable is not None:
-            of_images += [self.of_enable.command(has_arguments) for has_arguments in (False, True)]
+        if self.config_at_enable is not None:
+            of_images += [
+                self.config_at_enable.command(has_arguments) for has_arguments in (False, True)
+            ]
         return [] if self.enabled and spec.command in of_images else spec.command
 
     def own_stop_signal(self, spec: HotUpgradeSpec) -> str:

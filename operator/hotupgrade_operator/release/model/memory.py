@@ -17,9 +17,9 @@ from hotupgrade_api.resource_status import HotUpgradeStatus, PreflightLevel, Rem
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_api.upgrade_record import Method, Result, UpgradeRecord
-from hotupgrade_operator.release.model.causes import Why
+from hotupgrade_operator.release.model.causes import Cause
 from hotupgrade_operator.release.model.condition import ConditionType, PreflightCheck, Reason
-from hotupgrade_operator.release.model.delivery import OVERLAP_FIELD, Cause
+from hotupgrade_operator.release.model.delivery import OVERLAP_FIELD, FallbackReason
 
 OVERLAP_CHECKS = (PreflightCheck.OVERLAP, PreflightCheck.SHARED_VOLUMES)
 
@@ -34,7 +34,7 @@ class Memory(RememberedStatus, frozen=True, kw_only=True):
     last_stable_image: str
     images_since_stable: tuple[tuple[str, str], ...]  # with their start times, the newest first
     has_open_release: bool
-    hold_obstacles: dict[str, Why]  # by image: what has ended its hold, until its rollout begins
+    hold_obstacles: dict[str, Cause]  # by image: what has ended its hold, until its rollout begins
     # The last rejection came after the decision to end the hold for a rolling update.
     rejection_follows_end_of_hold: bool
     # From status.failedPods, by the pod's name. Beyond 20 pods, a pod's time begins only when
@@ -65,15 +65,16 @@ class Memory(RememberedStatus, frozen=True, kw_only=True):
             images_since_stable=tuple((e.image, e.started_at) for e in recent if e.image),
             has_open_release=any(not each.result for each in records[-1:]),
             hold_obstacles={
-                each.image: Why(each.cause, each.message)
+                each.image: Cause(each.cause, each.message)
                 for each in records[-1:]
-                if each.reason == Cause.REQUIRES_RESTART.value and not (each.result or each.method)
+                if each.reason == FallbackReason.REQUIRES_RESTART.value
+                and not (each.result or each.method)
             },
             rejection_follows_end_of_hold=any(
                 each.cause and each.method == Method.HOT for each in rejected[-1:]
             ),
-            unreachable_since=_failed_since(status, Cause.UNREACHABLE),
-            not_injected_since=_failed_since(status, Cause.NOT_INJECTED),
+            unreachable_since=_failed_since(status, FallbackReason.UNREACHABLE),
+            not_injected_since=_failed_since(status, FallbackReason.NOT_INJECTED),
             image_unavailable_since=stalled.last_transition_time if lacks_image else "",
             forbids_overlap=any(
                 each.check == PreflightCheck.STOP_FIRST
@@ -124,7 +125,7 @@ def _remembered_fields(source: RememberedStatus) -> dict[str, Any]:
     return {name: getattr(source, name) for name in RememberedStatus.__struct_fields__}
 
 
-def _failed_since(status: HotUpgradeStatus, cause: Cause) -> dict[str, str]:
+def _failed_since(status: HotUpgradeStatus, cause: FallbackReason) -> dict[str, str]:
     return {pod.name: pod.since for pod in status.failed_pods if pod.reason == cause.value}
 
 

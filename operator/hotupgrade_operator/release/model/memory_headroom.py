@@ -29,7 +29,7 @@ class Headroom(msgspec.Struct, frozen=True, gc=False):
         return max(0, self._usable_bytes - self.used)
 
     @property
-    def lacks(self) -> bool:
+    def is_insufficient(self) -> bool:
         return self.room < self.peak
 
     @property
@@ -39,20 +39,20 @@ class Headroom(msgspec.Struct, frozen=True, gc=False):
         return self.process + self._wanted_bytes <= self._usable_bytes
 
     @property
-    def tight(self) -> bool:
+    def is_tight(self) -> bool:
         """There is no room for a process that uses 50 % more, and perhaps none at all."""
         return self.room < self._wanted_bytes
 
     @property
-    def nearly_tight(self) -> bool:
+    def is_nearly_tight(self) -> bool:
         """It would be tight if the container used a tenth of its limit more."""
         return self.room - self.limit // 10 < self._wanted_bytes
 
     @property
-    def enough(self) -> int:
+    def needed_limit(self) -> int:
         """Returns a limit, in whole MiB, that leaves the second process as much memory as a new pod
         would have. It returns the present limit unless that is tight."""
-        if not self.tight:
+        if not self.is_tight:
             return self.limit
         both = max(self.used, self.peak) + self.limit
         minimum = max(both * 100 // KILL_PERCENT, both + min(START_MARGIN, both // 7)) + 1

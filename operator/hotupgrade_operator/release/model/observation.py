@@ -65,7 +65,7 @@ BEFORE_TRAFFIC = (
 class InjectionView:
     """What a reconcile observes about the injection of new pods, for wanted/injection.py."""
 
-    occasion: str  # see `tried_for` in the status
+    retry_key: str  # see `tried_for` in the status
     refused: str  # why the API server refuses an injected pod
     is_confirmed: bool = True  # a quota's count may be behind, so a new refusal is tried again
     unknown: str = ""  # why the dry run has no result
@@ -81,20 +81,20 @@ class InjectionView:
 class PodHealth(Enum):
     """Whether a pod is available, or else why not. pods/health.py decides that."""
 
-    ENDING = auto()
-    LOST = auto()  # with its node
+    SHUTTING_DOWN = auto()
+    NODE_LOST = auto()  # with its node
     CRASHING = auto()
     IN_GAP = auto()
     UNREADY = auto()
     BRIEFLY_UNREADY = auto()  # it may never have stopped serving
-    SILENT = auto()  # the pod is ready, but its agent does not respond, so it may be in a gap
+    UNRESPONSIVE = auto()  # the pod is ready, but its agent does not respond, so it may be in a gap
     WITHDRAWING = auto()  # it is still ready, and may leave its Services or stop at any moment
     WARMING_UP = auto()
     AVAILABLE = auto()
 
 
 KEEPS_SERVING = (PodHealth.AVAILABLE, PodHealth.WARMING_UP)
-SERVES = (*KEEPS_SERVING, PodHealth.WITHDRAWING, PodHealth.SILENT)
+SERVES = (*KEEPS_SERVING, PodHealth.WITHDRAWING, PodHealth.UNRESPONSIVE)
 
 
 class PodObservation(msgspec.Struct, frozen=True):
@@ -339,7 +339,7 @@ class PodObservation(msgspec.Struct, frozen=True):
         return before is not None and self.restarts > before
 
     @property
-    def is_ending(self) -> bool:
+    def is_shutting_down(self) -> bool:
         """Returns whether it is deleted, or its launcher is stopping. A node that shuts down or
         evicts the pod stops the containers while the API server still shows them running."""
         launcher = self.launcher
@@ -349,7 +349,7 @@ class PodObservation(msgspec.Struct, frozen=True):
     def is_live(self) -> bool:
         """A live pod is neither terminating nor on a lost node, so a change to it can take
         effect."""
-        return not (self.is_ending or self.node_is_lost)
+        return not (self.is_shutting_down or self.node_is_lost)
 
 
 @dataclass(frozen=True)

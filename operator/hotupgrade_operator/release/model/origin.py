@@ -5,7 +5,8 @@ with one. So the name alone does not always tell. But two releases may also diff
 repository, so a similar name is no proof. To take an old pod for one with a failed version would
 end a halt, and stop the last healthy replica.
 
-A pod with an agent counts as upgraded only by the exact name: `runs_its_image` in pods/standing.py.
+A pod with an agent counts as upgraded only by the exact name: `runs_its_image` in
+pods/rollout_state.py.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -22,8 +23,11 @@ def origin(seen: Observation, pod: PodObservation, pod_image: str) -> str:
     """Returns the pod's image as the pod template named it. `pod_image` is the name in the pod, and
     also the result if nothing else is known."""
     hold = seen.workload.hold.record
-    got_one_hot = pod.running_image or program_of(pod.revision_label) not in ("", IMAGE_REVISION)
-    if hold is None or got_one_hot:
+    was_upgraded_hot = pod.running_image or program_of(pod.revision_label) not in (
+        "",
+        IMAGE_REVISION,
+    )
+    if hold is None or was_upgraded_hot:
         return pod_image  # it may be from any earlier template
     releases = seen.memory.images_since_stable
     known = [hold.good_image, hold.image, *(image for image, _ in releases)]

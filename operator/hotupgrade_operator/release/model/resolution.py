@@ -12,7 +12,7 @@ from hotupgrade_api.artifact import ArtifactRequires
 from hotupgrade_api.image_copy import AppContainer
 from hotupgrade_api.image_status import ResolvedImage
 from hotupgrade_api.spec import HotUpgradeSpec
-from hotupgrade_operator.release.model.causes import NO_CAUSE, Why
+from hotupgrade_operator.release.model.causes import NO_CAUSE, Cause
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.image_source import (
     image_source,
@@ -74,7 +74,7 @@ class Pulling(Unresolved):
 class PullingForRollout(Pulling):
     """The workload's own rollout brings the image, as soon as a node has reported its command."""
 
-    obstacle: Why = NO_CAUSE  # why it cannot come hot, unless the template shows that
+    obstacle: Cause = NO_CAUSE  # why it cannot come hot, unless the template shows that
 
 
 class PullingInNewPod(Pulling):

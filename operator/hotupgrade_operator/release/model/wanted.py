@@ -44,7 +44,7 @@ class Release(Enum):
 
     NAMED = auto()  # the spec names the version, has no artifact, or is invalid
     LEFT_TO_WORKLOAD = auto()  # new pods bring the followed image, or have brought it
-    CAME_HOT = auto()  # the followed image has come hot, and the rollout is no longer held
+    DELIVERED_HOT = auto()  # the followed image has come hot, and the rollout is no longer held
     NEW_IMAGE = auto()  # the rollout is held for another image
     RESTART = auto()  # the rollout is held for new settings, with the good image
     UNDO = auto()  # the rollout is held, and the template has the good image and settings again
@@ -63,21 +63,21 @@ class AssessedPod(PodObservation, frozen=True, dict=True):
 
     health: PodHealth = PodHealth.UNREADY
     origin: str = ""  # its first image, as the pod template named it: model/origin.py
-    outdated: str = ""  # why it has no launcher, though a new pod gets one
+    no_launcher_reason: str = ""  # why it has no launcher, though a new pod gets one
     outdated_settings: str = ""  # settings that only the launcher of a new pod has
-    incapable: str = ""  # why it cannot go hot, although its agent says that it can
-    booted: str = IMAGE_REVISION  # the revision that it started with; empty: unknown
+    incapable_reason: str = ""  # why it cannot go hot, although its agent says that it can
+    started_with: str = IMAGE_REVISION  # the revision that it started with; empty: unknown
     # By program: the revision of a restart that the pod has because it was created afterwards.
-    restarted: Mapping[str, str] = MappingProxyType({})
+    restart_revisions: Mapping[str, str] = MappingProxyType({})
     restarts_in_place: bool = False  # it has a twin, and needs no other image
     may_overlap: bool = True  # Delivery.may_overlap, for functions that get only the pod
-    not_enlarged: str = ""  # why the container cannot be enlarged now
+    not_enlarged_reason: str = ""  # why the container cannot be enlarged now
     needs_replacement: bool = False  # it has not responded for so long that only a new pod helps
     upgrade_has_ended: bool = False  # it has not responded for so long that none is under way
     is_agent_starting: bool = False  # it is new, and its agent needs a moment longer than its app
     is_skipped: bool = False  # its node is lost, and the upgrade goes on without it
     stale_values_reason: str = ""  # why a named version would keep old values of the app's objects
-    lacks: str = ""  # the part of the spec that the pod was created without
+    missing_from_spec: str = ""  # the part of the spec that the pod was created without
     needs_no_launcher: bool = False  # it missed the webhook, and no release waits for it
     is_outgoing: bool = False  # an edit of the template replaces it, and brings the version
 
@@ -96,21 +96,25 @@ class AssessedPod(PodObservation, frozen=True, dict=True):
         launcher = None if self.may_overlap else self.launcher
         needs_no_listener = launcher is not None and (launcher.no_listener or self.is_down)
         is_able = self.agent is not None and (self.agent.hot_capable or needs_no_listener)
-        return is_able and not (self.incapable or self.is_outgoing)
+        return is_able and not (self.incapable_reason or self.is_outgoing)
 
     @property
     def reason(self) -> str:
         """Returns why it is not hot capable, or does not respond."""
-        return self.incapable or (self.agent.reason if self.agent else self.agent_error)
+        return self.incapable_reason or (self.agent.reason if self.agent else self.agent_error)
 
     @property
     def revision(self) -> str:
         """Returns the revision that serves. It is empty if the agent does not respond."""
-        return self.restarted.get(self.agent.revision, self.agent.revision) if self.agent else ""
+        return (
+            self.restart_revisions.get(self.agent.revision, self.agent.revision)
+            if self.agent
+            else ""
+        )
 
     @property
     def first_revision(self) -> str:
-        return self.restarted.get(self.booted, self.booted)
+        return self.restart_revisions.get(self.started_with, self.started_with)
 
     @property
     def committed_revision(self) -> str:
@@ -126,7 +130,7 @@ class AssessedPod(PodObservation, frozen=True, dict=True):
                 committed = self.twin.app.version.revision
             elif progress.state not in FINAL and progress.revision != IMAGE_REVISION:
                 committed = progress.previous_revision
-        return self.restarted.get(committed, committed)
+        return self.restart_revisions.get(committed, committed)
 
     @property
     def runs_own_program(self) -> bool:
@@ -153,7 +157,7 @@ class AssessedPod(PodObservation, frozen=True, dict=True):
     def has_tight_memory(self) -> bool:
         """Returns whether a somewhat larger version would reach the memory limit beside the old
         process. False while two processes run."""
-        return self.headroom is not None and self.headroom.tight
+        return self.headroom is not None and self.headroom.is_tight
 
 
 @dataclass(frozen=True)
@@ -217,9 +221,9 @@ class Wanted:
         return self.target if is_target else from_history(self.memory, revision)
 
     @cached_property
-    def staying_pods(self) -> list[AssessedPod]:
+    def active_pods(self) -> list[AssessedPod]:
         """The pods that are not terminating."""
-        return [pod for pod in self.pods if not pod.is_ending]
+        return [pod for pod in self.pods if not pod.is_shutting_down]
 
     @cached_property
     def live_pods(self) -> list[AssessedPod]:

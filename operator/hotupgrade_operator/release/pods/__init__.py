@@ -2,7 +2,7 @@
 
 health.py          whether a pod is available, and why not
 budget.py          which pods may stop, or be replaced or deleted
-standing.py        where each pod is on its way to a revision
+rollout_state.py   where each pod is on its way to a revision
 stability.py       when a revision becomes the stable one
 second_process.py  whether a pod runs a second process, and what speaks against one
 room.py            whether a container has memory and CPU for one, and how much to add

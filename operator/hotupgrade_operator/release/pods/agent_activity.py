@@ -69,7 +69,7 @@ def is_failed(status: AgentStatus) -> bool:
 def is_waiting(status: AgentStatus) -> bool:
     """Returns whether the pod waits for a retry or for memory."""
     room = headroom_of(status.launcher)
-    return is_failed(status) or (room is not None and room.tight)
+    return is_failed(status) or (room is not None and room.is_tight)
 
 
 def has_failed(before: AgentStatus, now: AgentStatus) -> bool:
@@ -92,7 +92,7 @@ def _launcher_runs(status: AgentStatus) -> bool:
 def _comparable_fields(status: AgentStatus) -> tuple[object, ...]:
     rest = replace(status, token="", sequence=0, clock=0.0, launcher=None, store_room_bytes=None)
     room = headroom_of(status.launcher)
-    limits = room and (room.lacks, room.tight), start_costs(status.launcher)
+    limits = room and (room.is_insufficient, room.is_tight), start_costs(status.launcher)
     peers = status.launcher and (
         keeps_connections(status.launcher),
         *identity_signs(status.launcher),

@@ -33,10 +33,10 @@ def health_of(
 ) -> PodHealth:
     """The first reason that applies decides. With `may_have_stopped`, the pod may have got a permit
     to stop, so only its agent can tell that it has a process."""
-    if pod.is_ending:
-        return PodHealth.ENDING
+    if pod.is_shutting_down:
+        return PodHealth.SHUTTING_DOWN
     if pod.node_is_lost:
-        return PodHealth.LOST
+        return PodHealth.NODE_LOST
     if pod.keeps_crashing:
         return PodHealth.CRASHING
     if pod.is_down:
@@ -44,7 +44,7 @@ def health_of(
     if not pod.ready:
         return PodHealth.BRIEFLY_UNREADY if is_briefly_unready(pod, now) else PodHealth.UNREADY
     if may_have_stopped and pod.injected and not pod.responds:
-        return PodHealth.SILENT
+        return PodHealth.UNRESPONSIVE
     if pod.has_permit(Permit.WITHDRAW) and pod.is_stopping_first:
         return PodHealth.WITHDRAWING
     return PodHealth.AVAILABLE if _is_warm(pod, warm_up, now) else PodHealth.WARMING_UP
@@ -53,7 +53,7 @@ def health_of(
 def is_down_with_data(pods: Iterable[PodObservation], touched: TouchedData) -> bool:
     """Returns whether a pod has no process, and only a later version may open its data. A named
     version then cannot wait for the workload's own rollout, which may wait for that pod."""
-    staying = (pod for pod in pods if not (pod.is_ending or pod.node_is_lost))
+    staying = (pod for pod in pods if not (pod.is_shutting_down or pod.node_is_lost))
     return any(touched.includes(pod.name) for pod in staying if pod.keeps_crashing or pod.is_down)
 
 

@@ -50,7 +50,7 @@ def next_programs(wanted: Wanted, *, is_new: bool) -> ImagePrograms:
 def _replaced_programs(wanted: Wanted) -> Iterator[_ReplacedProgram]:
     """Another version may replace another file, so only pods with the target count."""
     program = program_of(wanted.target.revision)
-    for pod in wanted.staying_pods:
+    for pod in wanted.active_pods:
         launcher, base = pod.launcher, pod.agent.base if pod.agent else None
         if launcher and base and base.program and program_of(pod.revision) == program:
             own = {e.sha256 for e in launcher.generations if program_of(e.revision) == program}

@@ -35,7 +35,7 @@ def lacks_memory(pod: AssessedPod, spec: HotUpgradeSpec) -> bool:
     """Returns whether a second process must not start in the pod for lack of memory. With HotOnly,
     a tight limit is no obstacle, because the release would otherwise never complete."""
     room = pod.headroom
-    if room is None or not (room.lacks or (room.tight and spec.strategy.may_roll)):
+    if room is None or not (room.is_insufficient or (room.is_tight and spec.strategy.may_roll)):
         return False
     return not (spec.handoff.resources is HandoffResources.IGNORE or can_enlarge(pod, spec))
 
@@ -47,7 +47,7 @@ def can_enlarge(pod: AssessedPod, spec: HotUpgradeSpec) -> bool:
 
 def why_not_enlarged(pod: AssessedPod, spec: HotUpgradeSpec) -> str:
     """Says why the container cannot be enlarged. It is empty if it can be, or nobody asks."""
-    why = pod.not_enlarged
+    why = pod.not_enlarged_reason
     if pod.twin is not None and (pod.twin.shares_memory or not pod.restarts_in_place):
         why = "it shares the limits of its pod with a twin; raise those"
     elif spec.resizes_by_default and pod.launcher and not pod.launcher.shows_written_limits:
@@ -59,7 +59,7 @@ def limits_to_add(pod: AssessedPod, spec: HotUpgradeSpec) -> tuple[int, int]:
     """Returns the limits that the container still needs, in bytes and millicores. Each is 0 if the
     present one will do. HotOnly needs only the memory, so a lack of CPU must not prevent that."""
     has, room = pod.enlargement, pod.headroom
-    limit = room.enough if room and room.tight and not (has and has.limit_bytes) else 0
+    limit = room.needed_limit if room and room.is_tight and not (has and has.limit_bytes) else 0
     is_later = limit and not spec.strategy.may_roll
     return limit, 0 if is_later or (has and has.cpu) else needed_millicores(pod, spec.handoff)
 

@@ -15,13 +15,13 @@ from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.revisions import last_accepted, last_rejected
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.pods.image_programs import next_programs
-from hotupgrade_operator.release.pods.stability import is_stable
-from hotupgrade_operator.release.pods.standing import (
+from hotupgrade_operator.release.pods.rollout_state import (
     Attempt,
-    Standing,
-    find_standings,
+    RolloutState,
+    find_rollout_states,
     lacked_resources,
 )
+from hotupgrade_operator.release.pods.stability import is_stable
 from hotupgrade_operator.release.wanted.spec.same_apply import has_just_begun
 
 
@@ -66,7 +66,7 @@ def _complete_previous_upgrade(wanted: Wanted) -> Memory:
     decided = (wanted.target.revision, memory.stable_revision, memory.rejected_revision)
     if previous.revision in decided or unproven_pods(wanted):
         return memory
-    if not is_stable(wanted, find_standings(wanted, previous)):
+    if not is_stable(wanted, find_rollout_states(wanted, previous)):
         return memory
     limit = wanted.spec.revision_history_limit
     return revisions.record_stable(memory, previous, format_time(wanted.now), limit)
@@ -89,11 +89,11 @@ def _rejection_has_ended(wanted: Wanted) -> bool:
 
 def _retry_after_edit(wanted: Wanted) -> Wanted:
     """An edit of the spec may fix what stopped the upgrade, so what failed is tried once more."""
-    memory, standings = wanted.memory, find_standings(wanted, wanted.target)
+    memory, rollout_states = wanted.memory, find_rollout_states(wanted, wanted.target)
     if wanted.seen.workload.token != memory.rollout.token:
         wanted = wanted.with_memory(rollout=Rollout())
-    short = filter(lacked_resources, standings.at(Standing.WAITING))
-    failed = {pod.uid for pod in (*standings.at(Standing.FAILED), *short)}
+    short = filter(lacked_resources, rollout_states.at(RolloutState.WAITING))
+    failed = {pod.uid for pod in (*rollout_states.at(RolloutState.FAILED), *short)}
     if memory.fallback_revision or not failed:
         return wanted
     in_flight = [uid for uid in memory.in_flight if uid not in failed]

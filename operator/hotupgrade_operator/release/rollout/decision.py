@@ -16,10 +16,10 @@ from hotupgrade_operator.release.model.resolution import PullingInNewPod
 from hotupgrade_operator.release.model.revisions import REJECTED, Rejection, Target, entry, stable
 from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.pods.health import is_down_with_data
-from hotupgrade_operator.release.pods.standing import (
-    Standings,
-    find_rollback_standings,
-    find_standings,
+from hotupgrade_operator.release.pods.rollout_state import (
+    RolloutStates,
+    find_rollback_states,
+    find_rollout_states,
 )
 from hotupgrade_operator.release.rollout.pace import steps
 from hotupgrade_operator.release.rollout.rejection import find_rejection
@@ -44,7 +44,7 @@ class Decision:
     goal: Goal
     target: Target  # the revision that the pods go to
     _: KW_ONLY
-    standings: Standings = field(default_factory=Standings)  # on the way to the target
+    rollout_states: RolloutStates = field(default_factory=RolloutStates)  # on the way to the target
     fallback: Fallback | None = None  # the rolling update that some pods need
     rejection: Rejection | None = None  # of the wanted revision, new in this plan
     waits_for_rollout: bool = False  # the workload's own rollout comes first
@@ -64,11 +64,11 @@ class Decision:
         return self.replacement is Replacement.IN_STEPS
 
 
-def decide(wanted: Wanted, standings: Standings) -> tuple[Wanted, Decision]:
-    """`standings` are those on the way to the wanted revision."""
+def decide(wanted: Wanted, rollout_states: RolloutStates) -> tuple[Wanted, Decision]:
+    """`rollout_states` are those on the way to the wanted revision."""
     # A pod says nothing about a revision that is stable, or whose upgrade has not begun.
     is_judged = wanted.is_under_way and not _waits_for_rollout(wanted, wanted.target)
-    rejection = find_rejection(wanted, standings) if is_judged else None
+    rejection = find_rejection(wanted, rollout_states) if is_judged else None
     target = stable(wanted.memory) if rejection or wanted.is_rejected else wanted.target
     waits = _waits_for_rollout(wanted, target)
     if rejection or wanted.is_rejected:
@@ -85,29 +85,31 @@ def decide(wanted: Wanted, standings: Standings) -> tuple[Wanted, Decision]:
 def needs_new_pods(wanted: Wanted, goal: Goal) -> bool:
     """Returns whether pods are replaced although the spec is not accepted: none of them can check
     its image, or they mislead an autoscaler."""
-    is_misled = goal is Goal.KEEP and bool(wanted.memory.injection.misled)
-    return is_misled or isinstance(wanted.resolution, PullingInNewPod)
+    is_misread = goal is Goal.KEEP and bool(wanted.memory.injection.misled)
+    return is_misread or isinstance(wanted.resolution, PullingInNewPod)
 
 
 def _advance(wanted: Wanted, decision: Decision) -> tuple[Wanted, Decision]:
-    """Finds the standings again: in a new attempt, pods that failed in the last one can start."""
+    """Finds the states again: in a new attempt, pods that failed in the last one can start."""
     goal, target = decision.goal, decision.target
     if goal is Goal.HALT:
         fresh = DataVersions(wanted).created_with_version
-        return wanted, replace(decision, standings=find_rollback_standings(wanted, fresh))
+        return wanted, replace(decision, rollout_states=find_rollback_states(wanted, fresh))
     back = rolling_in_steps.pods_to_roll_back(wanted, target)
     if goal is Goal.ROLL_BACK:
-        standings = find_rollback_standings(wanted, back)
+        rollout_states = find_rollback_states(wanted, back)
     else:
-        standings = find_standings(wanted, target)
-    in_steps = rolling_in_steps.find_fallback(wanted, target, standings)
-    fallback = in_steps or _fallback(wanted, goal, target, standings)
+        rollout_states = find_rollout_states(wanted, target)
+    in_steps = rolling_in_steps.find_fallback(wanted, target, rollout_states)
+    fallback = in_steps or _fallback(wanted, goal, target, rollout_states)
     if goal is Goal.UPGRADE and not back:
-        wanted = steps.advance(wanted, target, standings)
-    return wanted, replace(decision, standings=standings, fallback=fallback)
+        wanted = steps.advance(wanted, target, rollout_states)
+    return wanted, replace(decision, rollout_states=rollout_states, fallback=fallback)
 
 
-def _fallback(wanted: Wanted, goal: Goal, target: Target, standings: Standings) -> Fallback | None:
+def _fallback(
+    wanted: Wanted, goal: Goal, target: Target, rollout_states: RolloutStates
+) -> Fallback | None:
     if needs_new_pods(wanted, goal):
         return find_replacement(wanted)
     rollback = goal is Goal.ROLL_BACK
@@ -117,7 +119,7 @@ def _fallback(wanted: Wanted, goal: Goal, target: Target, standings: Standings) 
     hold_waits = goal is Goal.UPGRADE and wanted.release.holds_rollout
     lacks_image = any(rolling.lacks_former_image(wanted, pod) for pod in wanted.pods)
     if is_release or hold_waits or lacks_image or rolling.is_unfinished(wanted):
-        return rolling.find_fallback(wanted, target, standings, rollback)
+        return rolling.find_fallback(wanted, target, rollout_states, rollback)
     return find_replacement(wanted) if goal is Goal.UPGRADE else None
 
 

@@ -8,14 +8,14 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 from hotupgrade_operator.release.delivery.data.data_versions import DataVersions
-from hotupgrade_operator.release.delivery.plan_so_far import PlanSoFar
+from hotupgrade_operator.release.delivery.partial_plan import PartialPlan
 from hotupgrade_operator.release.model import features
 from hotupgrade_operator.release.model.actions import Action
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.pods.rollout_state import RolloutStates
 from hotupgrade_operator.release.pods.stability import is_stable
-from hotupgrade_operator.release.pods.standing import Standings
 from hotupgrade_operator.release.rollout.actions import data_annotation
 from hotupgrade_operator.release.rollout.actions.action_list import list_actions
 from hotupgrade_operator.release.rollout.actions.action_stages import ActionStages, sort_into_stages
@@ -50,26 +50,28 @@ class Plan(Decision):
         return tuple(self.stages)
 
 
-def make(wanted: Wanted, standings: Standings) -> Plan:
-    """Runs the phases after the third. `standings` are those on the way to the wanted revision."""
+def make(wanted: Wanted, rollout_states: RolloutStates) -> Plan:
+    """Runs the phases after the third. `rollout_states` refer to the wanted revision."""
     # 4. Upgrade, wait or roll back; the current step, and whether a rolling update is needed.
-    wanted, decision = decide(wanted, standings)
+    wanted, decision = decide(wanted, rollout_states)
     # 5. The actions, and what the step asks of the route.
     traffic = desired_traffic(wanted, decision)
-    so_far = PlanSoFar(decision.target, decision.standings, list_actions(wanted, decision, traffic))
+    partial_plan = PartialPlan(
+        decision.target, decision.rollout_states, list_actions(wanted, decision, traffic)
+    )
     # 6. Which version may have touched the data then, and where that must be stored first.
     data, goes_back = DataVersions(wanted), decision.goal is Goal.ROLL_BACK
     if decision.goal not in (Goal.HALT, Goal.KEEP):
-        data = data.without_record() if goes_back else data.after(so_far)
-    wanted, of_hold = data.wanted, data.hold_records(so_far, goes_back=goes_back)
+        data = data.without_record() if goes_back else data.after(partial_plan)
+    wanted, of_hold = data.wanted, data.hold_records(partial_plan, goes_back=goes_back)
     # 7. Whether the version becomes stable, and what the workload must record about it.
     proven = _proven(wanted, decision)
-    of_named = data_annotation.actions(wanted, decision, so_far.actions, proven)
+    of_named = data_annotation.actions(wanted, decision, partial_plan.actions, proven)
     # 8. The order of the actions, and the short-lived pods.
     return Plan(
         **vars(decision),
         memory=wanted.memory,
-        stages=sort_into_stages(wanted, (*of_named, *of_hold, *so_far.actions)),
+        stages=sort_into_stages(wanted, (*of_named, *of_hold, *partial_plan.actions)),
         proven=proven,
         overdue=_is_overdue(wanted, decision),
         traffic=traffic,
@@ -78,8 +80,12 @@ def make(wanted: Wanted, standings: Standings) -> Plan:
 
 
 def _proven(wanted: Wanted, decision: Decision) -> Target | None:
-    standings = decision.standings
-    if decision.goal in AFTER_REJECTION or decision.fallback or not is_stable(wanted, standings):
+    rollout_states = decision.rollout_states
+    if (
+        decision.goal in AFTER_REJECTION
+        or decision.fallback
+        or not is_stable(wanted, rollout_states)
+    ):
         return None
     return decision.target
 
@@ -89,4 +95,4 @@ def _is_overdue(wanted: Wanted, decision: Decision) -> bool:
     is_unseen = decision.fallback and decision.fallback.token != wanted.memory.rolled_token
     if decision.goal not in MOVES_PODS or (decision.is_rolling_update and is_unseen):
         return False
-    return is_overdue(wanted, decision.standings, rollback=decision.goal is Goal.ROLL_BACK)
+    return is_overdue(wanted, decision.rollout_states, rollback=decision.goal is Goal.ROLL_BACK)

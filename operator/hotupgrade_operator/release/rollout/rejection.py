@@ -16,26 +16,26 @@ from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.metric_results import result_of_upgrade
 from hotupgrade_operator.release.model.revisions import Rejection, Target
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
-from hotupgrade_operator.release.pods.stability import find_newly_unready_pod, none_is_ready
-from hotupgrade_operator.release.pods.standing import (
-    Standing,
-    Standings,
+from hotupgrade_operator.release.pods.rollout_state import (
+    RolloutState,
+    RolloutStates,
     failed_hand_over,
     fetch_failed,
     found_other_libraries,
 )
+from hotupgrade_operator.release.pods.stability import find_newly_unready_pod, none_is_ready
 from hotupgrade_operator.release.rollout.pace import steps
 from hotupgrade_operator.release.rollout.pace.step_share import count_switched
 
 TURNED_UNREADY = "the pod turned unready after the new process got its users"
 
 
-def find_rejection(wanted: Wanted, standings: Standings) -> Rejection | None:
+def find_rejection(wanted: Wanted, rollout_states: RolloutStates) -> Rejection | None:
     """Looks for a failed pod first, then at the analysis, and then at the deadline."""
     revision = wanted.target.revision
-    judged = standings.where(lambda pod: not _may_lack_edit(wanted, pod))
-    for pod, standing in judged:
-        if failure := _failure_in_pod(wanted, pod, standing):
+    judged = rollout_states.where(lambda pod: not _may_lack_edit(wanted, pod))
+    for pod, rollout_state in judged:
+        if failure := _failure_in_pod(wanted, pod, rollout_state):
             return Rejection(revision, pod.name, *failure)
     if unready := find_newly_unready_pod(judged, revision):
         # Where no pod goes back, there is no hurry. One restart of the container after the commit
@@ -49,8 +49,8 @@ def find_rejection(wanted: Wanted, standings: Standings) -> Rejection | None:
     if analysis.phase is MetricPhase.FAILED:
         reason = wanted.memory.errors.reason or Reason.ANALYSIS_FAILED
         return Rejection(revision, "", reason, analysis.message)
-    stuck = _aborted_at_deadline(wanted, standings)
-    if stuck and is_overdue(wanted, standings):
+    stuck = _aborted_at_deadline(wanted, rollout_states)
+    if stuck and is_overdue(wanted, rollout_states):
         message = f"the {stuck} made no progress for {wanted.spec.progress_deadline_seconds} s"
         message += crash_suffix(wanted, wanted.target)
         return Rejection(revision, "", Reason.PROGRESS_DEADLINE_EXCEEDED, message)
@@ -66,25 +66,27 @@ def _may_lack_edit(wanted: Wanted, pod: AssessedPod) -> bool:
     return pod.is_outgoing or (has_rolled and is_old)
 
 
-def _failure_in_pod(wanted: Wanted, pod: AssessedPod, standing: Standing) -> tuple[str, str] | None:
+def _failure_in_pod(
+    wanted: Wanted, pod: AssessedPod, rollout_state: RolloutState
+) -> tuple[str, str] | None:
     """Returns a reason and a message if the version is to blame, and not the pod."""
     for beginning in (OTHER_FILES, NOT_STARTED):  # no restart of its container can help
         if pod.boot_revision == wanted.target.revision and beginning in pod.start_problem:
             refusal = pod.start_problem[pod.start_problem.index(beginning) :]
             return FailureReason.START_FAILED.value, refusal
-    if standing is Standing.BOOTED and (why := _stays_unused(wanted, pod)):
+    if rollout_state is RolloutState.BOOTED and (why := _stays_unused(wanted, pod)):
         return FailureReason.START_FAILED.value, why
     if wanted.memory.touched.revision and (
         why := failed_start.persistent_start_problem(wanted, pod)
     ):
         return FailureReason.PROCESS_EXITED.value, why
-    if standing is Standing.RUNNING:
+    if rollout_state is RolloutState.RUNNING:
         if why := image_copy.copy_problem(wanted, pod):
             return FailureReason.FETCH_FAILED.value, why
         why = whole_image.start_problem(wanted, pod)
         return (FailureReason.START_FAILED.value, why) if why else None
     last = pod.progress
-    if standing is not Standing.FAILED or last is None:
+    if rollout_state is not RolloutState.FAILED or last is None:
         return None
     if failure := failed_under_traffic(pod):
         return failure
@@ -129,38 +131,38 @@ def crash_suffix(wanted: Wanted, target: Target, *, names_log: bool = False) -> 
     return ""
 
 
-def is_overdue(wanted: Wanted, standings: Standings, *, rollback: bool = False) -> bool:
+def is_overdue(wanted: Wanted, rollout_states: RolloutStates, *, rollback: bool = False) -> bool:
     """Returns whether progressDeadlineSeconds have passed without progress. A pause, an analysis,
     the window and a probation do not count, except in a rollback."""
     memory, spec = wanted.memory, wanted.spec
     # Pods may have moved while no operator ran, and an edit of the spec may be the solution.
     if (
-        count_switched(standings) != memory.updated_pods
+        count_switched(rollout_states) != memory.updated_pods
         or wanted.generation != memory.accepted_generation
     ):
         return False
     waits = steps.step_waits(wanted) or steps.first_wave_left(wanted) > 0
     in_probation = any(pod.in_probation for pod in wanted.pods)
     is_down = not (wanted.delivery.may_overlap or all(pod.ready for pod in wanted.pods))
-    in_window = memory.window_started_at and not (is_down or none_is_ready(standings))
+    in_window = memory.window_started_at and not (is_down or none_is_ready(rollout_states))
     if not memory.progressed_at or (not rollback and (waits or in_probation or in_window)):
         return False
     # An upgrade with a twin waits for two drains: of the twin's last process, and of the old one.
-    moving = (pod for pod in standings.at(Standing.RUNNING) if pod.twin)
+    moving = (pod for pod in rollout_states.at(RolloutState.RUNNING) if pod.twin)
     drains = 2 * max((pod.termination.added_seconds(spec.handoff) for pod in moving), default=0)
     deadline = spec.progress_deadline_seconds + wanted.seen.workload.min_ready_seconds + drains
     return seconds_since(memory.progressed_at, wanted.now) > deadline
 
 
-def _aborted_at_deadline(wanted: Wanted, standings: Standings) -> str:
+def _aborted_at_deadline(wanted: Wanted, rollout_states: RolloutStates) -> str:
     """Names what is rolled back at the deadline, unless that is only reported. Pods that started
     with the revision and are not ready do not serve, unlike those of a stuck hot upgrade."""
     memory, target, token = wanted.memory, wanted.target, wanted.seen.workload.token
     # The deadline of a rolling update starts when the operator has seen it begin.
     rolled = token == memory.rolled_token == token_of(wanted.seen.uid, memory, target)
     # The launcher of a pod that crashes does not respond.
-    silent = {pod.committed_revision for pod in standings.at(Standing.UNREACHABLE)}
-    if rolled or standings.has(Standing.BOOTED) or target.revision in silent:
+    unresponsive = {pod.committed_revision for pod in rollout_states.at(RolloutState.UNREACHABLE)}
+    if rolled or rollout_states.has(RolloutState.BOOTED) or target.revision in unresponsive:
         return "rolling update"
     aborts = wanted.spec.progress_deadline_abort and not (wanted.spec.paused or memory.paused)
     is_down = any(pod.is_down for pod in wanted.pods)  # no other limit ends a slow start

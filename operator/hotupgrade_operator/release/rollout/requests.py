@@ -26,7 +26,7 @@ GO_BACK = (Verb.ABORT, Verb.UNDO, Verb.UNDO_TO)
 NEEDS_VALID_SPEC = (Verb.PROMOTE, Verb.PROMOTE_FULL, Verb.RETRY, Verb.RESTART)
 
 
-class CannotDo(Exception):
+class RequestRefusedError(Exception):
     """The message says why, and what can be done instead."""
 
 
@@ -37,7 +37,7 @@ def handle(wanted: Wanted) -> Wanted:
     wanted = wanted.with_memory(handled_request=text, request_refused="")
     try:
         return _carry_out(wanted, _read(wanted, text))
-    except CannotDo as error:
+    except RequestRefusedError as error:
         return wanted.with_memory(request_refused=str(error))
 
 
@@ -50,9 +50,9 @@ def handled_verb(before: RememberedStatus, after: RememberedStatus) -> str:
 def _read(wanted: Wanted, text: str) -> Request:
     if (request := parse(text)) is None:
         rule = f"must be VERB/TOKEN; the verbs are {', '.join(Verb)}"
-        raise CannotDo(f"cannot read the request {text[:80]!r}: {rule}")
+        raise RequestRefusedError(f"cannot read the request {text[:80]!r}: {rule}")
     if not isinstance(wanted.resolution, Resolved) and request.verb in NEEDS_VALID_SPEC:
-        raise CannotDo(f"cannot {request.verb}: {wanted.resolution.message}")
+        raise RequestRefusedError(f"cannot {request.verb}: {wanted.resolution.message}")
     return request
 
 
@@ -65,7 +65,7 @@ def _carry_out(wanted: Wanted, request: Request) -> Wanted:
     match request.verb:
         case Verb.PAUSE:
             if not wanted.is_under_way:
-                raise CannotDo("cannot pause: no upgrade is under way")
+                raise RequestRefusedError("cannot pause: no upgrade is under way")
             return wanted.with_memory(paused=True)
         case Verb.RESUME:
             return _resume(wanted)
@@ -77,7 +77,7 @@ def _carry_out(wanted: Wanted, request: Request) -> Wanted:
             return _retry(wanted)
         case Verb.RESTART:  # wanted/restart.py has begun it, because it changes the target
             if why := why_no_restart(wanted.seen, wanted.spec, wanted.memory):
-                raise CannotDo(f"cannot restart: {why}")
+                raise RequestRefusedError(f"cannot restart: {why}")
             return wanted
         case Verb.UNDO:
             return _undo(wanted)
@@ -92,7 +92,9 @@ def _resume(wanted: Wanted) -> Wanted:
         wanted.memory.paused
         or (wanted.is_under_way and metric_results.pausing_metric_names(analysis))
     ):
-        raise CannotDo("cannot resume: no request has paused it; for spec.paused edit the spec")
+        raise RequestRefusedError(
+            "cannot resume: no request has paused it; for spec.paused edit the spec"
+        )
     return wanted.with_memory(
         paused=False, analysis=metric_results.restart_pausing_metrics(analysis, wanted.now)
     )
@@ -106,7 +108,7 @@ def _promote(wanted: Wanted, *, full: bool) -> Wanted:
         waived = replace(wanted.memory.errors, phase=ErrorsPhase.WAIVED)
         return steps.begin(_retry(wanted), wanted.target).with_memory(errors=waived)
     if not wanted.is_under_way:
-        raise CannotDo("cannot promote: no upgrade is under way")
+        raise RequestRefusedError("cannot promote: no upgrade is under way")
     wanted = steps.begin(wanted, wanted.target)
     memory, pausing = wanted.memory, metric_results.pausing_metric_names(wanted.memory.analysis)
     wanted = wanted.with_memory(
@@ -119,7 +121,9 @@ def _promote(wanted: Wanted, *, full: bool) -> Wanted:
             return wanted.with_memory(first_wave_at=EPOCH)
         if pausing:
             return wanted
-        raise CannotDo("cannot promote: no step is left, and not every pod serves it yet")
+        raise RequestRefusedError(
+            "cannot promote: no step is left, and not every pod serves it yet"
+        )
     if full:
         return steps.go_to_step(wanted, len(wanted.spec.strategy.steps))
     if pausing and pausing.isdisjoint(step.analysis.metrics if step.analysis else ()):
@@ -132,7 +136,7 @@ def _abort(wanted: Wanted) -> Wanted:
         return _reject(wanted, Reason.ABORTED, "aborted by request")
     why = _rolled_back_message(wanted) if wanted.is_rejected else _why_no_undo(wanted)
     instead = why or f"`undo` restores the previous version{MIGRATED}"
-    raise CannotDo(f"cannot abort: no upgrade is under way; {instead}")
+    raise RequestRefusedError(f"cannot abort: no upgrade is under way; {instead}")
 
 
 def _retry(wanted: Wanted) -> Wanted:
@@ -142,20 +146,22 @@ def _retry(wanted: Wanted) -> Wanted:
         return wanted.with_memory(programs=ImagePrograms(artifact=memory.programs.artifact))
     # A followed image that a user rolled out in spite of its rejection is no longer the target.
     if not memory.rejected_revision or memory.rejected_generation != wanted.generation:
-        raise CannotDo(f"cannot retry: version {_name(wanted, wanted.target)} was not rolled back")
+        raise RequestRefusedError(
+            f"cannot retry: version {_name(wanted, wanted.target)} was not rolled back"
+        )
     return wanted.using_memory(replace(revisions.without_rejection(memory), update_revision=""))
 
 
 def _undo(wanted: Wanted) -> Wanted:
     """Makes the previous stable revision the stable one again."""
     if wanted.is_rejected:
-        raise CannotDo(
+        raise RequestRefusedError(
             f"cannot undo: the spec's revision is not stable; {_rolled_back_message(wanted)}"
         )
     if wanted.is_under_way:
-        raise CannotDo("cannot undo: the spec's revision is not stable yet; `abort` it")
+        raise RequestRefusedError("cannot undo: the spec's revision is not stable yet; `abort` it")
     if nothing := _why_no_undo(wanted):
-        raise CannotDo(f"cannot undo: {nothing}")
+        raise RequestRefusedError(f"cannot undo: {nothing}")
     before = revisions.previous_stable(wanted.memory)
     wanted = _reject_for_undo(wanted, revisions.from_history(wanted.memory, before.revision))
     return wanted.with_memory(stable_revision=before.revision, stable_version=before.version)
@@ -165,14 +171,16 @@ def _undo_to(wanted: Wanted, name: str) -> Wanted:
     """Makes the version with this name the stable one again. An upgrade in progress ends."""
     memory = wanted.memory
     if wanted.follows_workload:
-        raise CannotDo(f"cannot undo: {_why_no_undo(wanted)}")
+        raise RequestRefusedError(f"cannot undo: {_why_no_undo(wanted)}")
     try:
         target = revisions.from_history(memory, find_by_name(stable_revisions(memory), name).key)
     except LookupError as error:
-        raise CannotDo(f"cannot undo: {error}") from None
+        raise RequestRefusedError(f"cannot undo: {error}") from None
     settled = not wanted.is_under_way and target.revision == memory.stable_revision
     if settled or program_of(target.revision) == program_of(wanted.target.revision):
-        raise CannotDo(f"cannot undo: the pods run version {name} already, or are on their way")
+        raise RequestRefusedError(
+            f"cannot undo: the pods run version {name} already, or are on their way"
+        )
     rejected = revisions.last_rejected(memory) if wanted.is_rejected else None
     if not wanted.is_rejected or (rejected and rejected.reason == Reason.UNDONE):  # it names one
         memory = _reject_for_undo(wanted, target).memory

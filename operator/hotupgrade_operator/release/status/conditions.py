@@ -36,13 +36,13 @@ from hotupgrade_operator.release.model.delivery import Finding
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.resolution import BadSource, CheckingSource
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
-from hotupgrade_operator.release.pods.sources import UNVERIFIED
-from hotupgrade_operator.release.pods.standing import (
+from hotupgrade_operator.release.pods.rollout_state import (
     UNFETCHED,
-    Standing,
+    RolloutState,
     failed_hand_over,
     must_stop_first,
 )
+from hotupgrade_operator.release.pods.sources import UNVERIFIED
 from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, MOVES_PODS, Goal
 from hotupgrade_operator.release.rollout.outcome import completion
 from hotupgrade_operator.release.rollout.outcome.settle import Outcome
@@ -160,7 +160,7 @@ def _phase(outcome: Outcome, after: HotUpgradeStatus) -> Phase:
         return Phase.STABLE
     if after.is_true(ConditionType.PAUSED):
         return Phase.PAUSED
-    return Phase.UPGRADING if plan.standings else Phase.PENDING
+    return Phase.UPGRADING if plan.rollout_states else Phase.PENDING
 
 
 def _delivery(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> DeliveryStatus:
@@ -220,7 +220,7 @@ def _cause_of_blocking_check(wanted: Wanted, after: HotUpgradeStatus) -> str:
         return CauseId.NO_LAUNCHER
     if pod.hot_capable:
         return CauseId.POD_PROBE_OR_HOOK
-    return CauseId.OUTDATED_POD if pod.incapable else CauseId.NOT_CAPABLE
+    return CauseId.OUTDATED_POD if pod.incapable_reason else CauseId.NOT_CAPABLE
 
 
 def _paused(wanted: Wanted, after: HotUpgradeStatus, complete: bool) -> ConditionContent:
@@ -254,14 +254,17 @@ def _verified(wanted: Wanted, plan: Plan, rejected: HistoryEntry | None) -> Cond
         return false(rejected.reason, rejected.message)
     if plan.target.artifact is None:
         return unknown(Reason.NO_ARTIFACT)
-    begun = (pod.progress for pod in plan.standings.at(Standing.RUNNING, Standing.PROCESS_HELD))
+    begun = (
+        pod.progress
+        for pod in plan.rollout_states.at(RolloutState.RUNNING, RolloutState.AWAITING_PROMOTION)
+    )
     is_fetched = any(each and not (each.state in UNFETCHED or each.reason) for each in begun)
-    is_verified = is_fetched or plan.standings.has(Standing.DONE)
+    is_verified = is_fetched or plan.rollout_states.has(RolloutState.DONE)
     return true(Reason.DIGEST_MATCHES) if is_verified else unknown(Reason.NOT_FETCHED)
 
 
 def _hot_capable(plan: Plan) -> ConditionContent:
-    responding = [pod for pod in plan.standings.pods if pod.responds]
+    responding = [pod for pod in plan.rollout_states.pods if pod.responds]
     incapable = [(pod, why) for pod in responding if (why := _why_incapable(pod)) is not None]
     if not responding:
         return unknown(Reason.NO_AGENT_ANSWERED)
@@ -304,9 +307,9 @@ def _degraded(wanted: Wanted, plan: Plan) -> ConditionContent:
     for source in pod_reports.failed_sources(wanted):
         if source.reason not in UNVERIFIED:
             return true(Reason.SOURCE_UNAVAILABLE, source.message)
-    found = pod_reports.with_standing(plan, *pod_reports.DEGRADED)
+    found = pod_reports.pods_in_state(plan, *pod_reports.DEGRADED)
     degraded = [
-        (p, at) for p, at in found if not (at is Standing.UNREACHABLE and p.is_agent_starting)
+        (p, at) for p, at in found if not (at is RolloutState.UNREACHABLE and p.is_agent_starting)
     ]
     if not degraded:
         return false(Reason.AS_EXPECTED)
@@ -320,7 +323,7 @@ def _preflight(plan: Plan, after: HotUpgradeStatus) -> ConditionContent:
     levels = {finding.level for finding in after.preflight}
     if PreflightLevel.BLOCK in levels:
         return false(after.preflight[0].check, summary(after.preflight))
-    if plan.goal is Goal.KEEP or not plan.standings.present:
+    if plan.goal is Goal.KEEP or not plan.rollout_states.present:
         return unknown(Reason.NOT_LOOKED)
     if PreflightLevel.WARN in levels:
         return true(Reason.WARNINGS, summary(after.preflight))

@@ -28,7 +28,7 @@ from hotupgrade_operator.release.model.image_source import follows_workload, tag
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.revisions import last_accepted
 from hotupgrade_operator.release.model.wanted import Wanted
-from hotupgrade_operator.release.pods.standing import Standing
+from hotupgrade_operator.release.pods.rollout_state import RolloutState
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.outcome.completion import is_scaled_to_zero
 from hotupgrade_operator.release.rollout.outcome.settle import Outcome
@@ -49,7 +49,7 @@ def describe(outcome: Outcome) -> HotUpgradeStatus:
     wanted, plan = outcome.wanted, outcome.plan
     seen, memory, is_halted = wanted.seen, wanted.memory, plan.goal is Goal.HALT
     has_generation = follows_workload(seen.spec.artifact) or is_halted
-    pods = len(wanted.staying_pods)
+    pods = len(wanted.active_pods)
     # A pod that was only evicted does not count, because its successor has the failed version.
     all_are_back = 0 < pods == memory.updated_pods == memory.ready_pods == seen.workload.replicas
     after = replace(
@@ -57,7 +57,7 @@ def describe(outcome: Outcome) -> HotUpgradeStatus:
         workload_generation=seen.workload.generation if has_generation else 0,
         pods=pods,
         versions=serving_versions(wanted, plan),
-        fallback_pods=plan.standings.number(Standing.DONE) if plan.fallback else 0,
+        fallback_pods=plan.rollout_states.number(RolloutState.DONE) if plan.fallback else 0,
         awaits_last_pod=memory.rolling_update == RollingUpdate.AWAITS_LAST_POD,
         lacks_failed_pod=is_halted and all_are_back,
         failed_pods=[*failed_pods(seen.status, plan, format_time(wanted.now))],

@@ -4,7 +4,7 @@ It changes only if a pod or the manifests do: each change is a write, and people
 """
 
 from hotupgrade_api.resource_status import PreflightFinding, PreflightLevel
-from hotupgrade_operator.release.delivery.checks import foreseen
+from hotupgrade_operator.release.delivery.checks import predictions
 from hotupgrade_operator.release.delivery.checks.facts import Facts
 from hotupgrade_operator.release.delivery.checks.pod_checks import MORE_MEMORY, too_many_images
 from hotupgrade_operator.release.delivery.checks.table import next_obstacle
@@ -49,8 +49,8 @@ def obstacle(wanted: Wanted) -> Finding | None:
         return None
     facts = Facts.of_manifest(spec, seen.workload, can_change_images=seen.can_change_images)
     every = (
-        *foreseen.predict_for_next_image(facts),
-        *foreseen.unlisted_labels(facts, seen.version_labels),
+        *predictions.predict_for_next_image(facts),
+        *predictions.unlisted_labels(facts, seen.version_labels),
     )
     return next((each for each in every if not each.warning), None)
 
@@ -76,7 +76,7 @@ def with_steady_memory(wanted: Wanted, findings: list[PreflightFinding]) -> list
     if not (old and new and is_same_spec and is_between_releases(wanted)):
         return findings
     pod = next((each for each in wanted.live_pods if each.name == old[0].pod), None)
-    if pod is None or pod.headroom is None or not pod.headroom.nearly_tight:
+    if pod is None or pod.headroom is None or not pod.headroom.is_nearly_tight:
         return findings
     was, now = _severity(old), _severity(new)
     if now > was or (now < was and pod.has_tight_memory):  # then its memory is not what has changed

@@ -12,16 +12,16 @@ from hotupgrade_api.resource_status import FailedPod, HotUpgradeStatus
 from hotupgrade_api.source_status import SourceStatus
 from hotupgrade_operator.release.model.revisions import version_name
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.release.pods.rollout_state import RolloutState, reported_state
 from hotupgrade_operator.release.pods.sources import pods_with_files
-from hotupgrade_operator.release.pods.standing import Standing, reported_standing
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.status.versions import serves
 
 MAX_PODS = 20  # in each list of the status
 MAX_COUNT = 2**31 - 1  # a pod's numbers are untrusted, and must fit into the status
-DEGRADED = (Standing.NOT_INJECTED, Standing.UNREACHABLE, Standing.FAILED)
-PROBLEMS = (*DEGRADED, Standing.NOT_CAPABLE, Standing.SUPERSEDED)
+DEGRADED = (RolloutState.NOT_INJECTED, RolloutState.UNREACHABLE, RolloutState.FAILED)
+PROBLEMS = (*DEGRADED, RolloutState.NOT_CAPABLE, RolloutState.SUPERSEDED)
 
 
 def failed_pods(before: HotUpgradeStatus, plan: Plan, time: str) -> Iterator[FailedPod]:
@@ -33,15 +33,15 @@ def failed_pods(before: HotUpgradeStatus, plan: Plan, time: str) -> Iterator[Fai
 
 
 def _problems(plan: Plan) -> Iterator[tuple[AssessedPod, str, str]]:
-    """Yields pods with a reason and a message. Standings are those on the way to the plan's target,
+    """Yields pods with a reason and a message. The states refer to the plan's target,
     so they miss a pod that is down because it keeps a failed version."""
-    found = with_standing(plan, *PROBLEMS)
+    found = pods_in_state(plan, *PROBLEMS)
     for pod, where in found:
-        failure = pod.progress.reason if where is Standing.FAILED and pod.progress else None
+        failure = pod.progress.reason if where is RolloutState.FAILED and pod.progress else None
         yield pod, failure.value if failure else reason_of(pod, where), problem_of(pod, where)
     named = {pod.name for pod, _ in found}
-    for pod in plan.standings.pods:
-        if pod.serves or pod.is_ending or pod.name in named:
+    for pod in plan.rollout_states.pods:
+        if pod.serves or pod.is_shutting_down or pod.name in named:
             continue
         if pod.is_down and pod.progress and pod.progress.reason:
             yield pod, pod.progress.reason.value, pod.progress.message
@@ -49,20 +49,22 @@ def _problems(plan: Plan) -> Iterator[tuple[AssessedPod, str, str]]:
             yield pod, FailureReason.PROCESS_EXITED.value, pod.start_problem
 
 
-def with_standing(plan: Plan, *standings: Standing) -> list[tuple[AssessedPod, Standing]]:
-    """Returns the pods with one of these standings, as the status reports them."""
-    found = ((pod, reported_standing(pod, where)) for pod, where in plan.standings)
-    return [(pod, where) for pod, where in found if where in standings]
+def pods_in_state(
+    plan: Plan, *rollout_states: RolloutState
+) -> list[tuple[AssessedPod, RolloutState]]:
+    """Returns the pods in one of these states, as the status reports them."""
+    found = ((pod, reported_state(pod, where)) for pod, where in plan.rollout_states)
+    return [(pod, where) for pod, where in found if where in rollout_states]
 
 
-def reason_of(pod: AssessedPod, where: Standing) -> str:
+def reason_of(pod: AssessedPod, where: RolloutState) -> str:
     return FailureReason.PROCESS_EXITED.value if _has_crashed(pod, where) else where.value
 
 
-def problem_of(pod: AssessedPod, where: Standing) -> str:
-    if where is Standing.NOT_INJECTED:
+def problem_of(pod: AssessedPod, where: RolloutState) -> str:
+    if where is RolloutState.NOT_INJECTED:
         return (
-            pod.outdated
+            pod.no_launcher_reason
             or pod.refused
             or "the pod has no launcher: it was created before the HotUpgrade, or while the "
             "operator's webhook did not respond; replace the pod (kubectl rollout restart)"
@@ -71,15 +73,15 @@ def problem_of(pod: AssessedPod, where: Standing) -> str:
         return pod.start_problem
     if pod.agent is None:
         return pod.agent_error
-    if where is Standing.FAILED and pod.progress:
+    if where is RolloutState.FAILED and pod.progress:
         return pod.progress.message
     return pod.agent.superseded or pod.reason
 
 
-def _has_crashed(pod: AssessedPod, where: Standing) -> bool:
+def _has_crashed(pod: AssessedPod, where: RolloutState) -> bool:
     """A launcher ends with its app. That it does not respond is then not the cause."""
     has_run = pod.runs and bool(pod.start_problem) and not pod.lacks_image
-    return where is Standing.UNREACHABLE and has_run and pod.keeps_crashing
+    return where is RolloutState.UNREACHABLE and has_run and pod.keeps_crashing
 
 
 def summarize_pods(count: int, pod: AssessedPod, message: str) -> str:

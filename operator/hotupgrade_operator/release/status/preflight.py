@@ -21,7 +21,11 @@ from hotupgrade_operator.release.model.memory_headroom import mebibytes
 from hotupgrade_operator.release.model.resolution import Invalid
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.pods import room
-from hotupgrade_operator.release.pods.standing import Standing, failed_hand_over, lacked_resources
+from hotupgrade_operator.release.pods.rollout_state import (
+    RolloutState,
+    failed_hand_over,
+    lacked_resources,
+)
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.status.forecast import with_steady_memory
@@ -158,11 +162,11 @@ def _unchecked(wanted: Wanted) -> Iterator[PreflightFinding]:
 
 def _checks_of_pods(wanted: Wanted, plan: Plan) -> Iterator[tuple[PreflightCheck, Problems]]:
     """Yields each check that applies, with what it finds in the pods."""
-    if not (pods := plan.standings.present):
+    if not (pods := plan.rollout_states.present):
         return
     spec, handoff = wanted.spec, wanted.spec.handoff
     injected = [pod for pod in pods if pod.injected]
-    waiting = plan.standings.at(Standing.WAITING)
+    waiting = plan.rollout_states.at(RolloutState.WAITING)
     yield PreflightCheck.PODS_CAPABLE, _incapable(pods, spec)
     if wanted.scope is OciScope.IMAGE:
         missing = ((pod, BLOCK, why) for pod in pods if (why := pod_checks.missing_twin(pod)))
@@ -205,7 +209,7 @@ def _incapable(pods: Pods, spec: HotUpgradeSpec) -> Problems:
     for pod in pods:
         if not pod.injected:
             text = "it has no launcher: replace the pod (kubectl rollout restart)"
-            yield pod, BLOCK, pod.outdated or pod.refused or text
+            yield pod, BLOCK, pod.no_launcher_reason or pod.refused or text
         elif pod.agent is None:
             yield pod, WARN, pod.agent_error or "the operator has not called its agent yet"
         elif pod.agent.launcher is None:
@@ -222,16 +226,26 @@ def _incapable(pods: Pods, spec: HotUpgradeSpec) -> Problems:
 
 def _short_of_memory(pods: Pods, spec: HotUpgradeSpec) -> Problems:
     for pod in pods:
-        thin = pod.headroom if pod.has_tight_memory else None
+        tight_headroom = pod.headroom if pod.has_tight_memory else None
         if why := pod_checks.no_room_beside_sidecars(spec, pod):
             yield pod, BLOCK, why.removeprefix(f"{pod.name}: ")
-        elif thin and room.can_enlarge(pod, spec):
-            extra = mebibytes(thin.enough - thin.limit)
-            yield pod, PASSED, f"{thin}; during an upgrade, the container gets {extra} more"
-        elif thin:
+        elif tight_headroom and room.can_enlarge(pod, spec):
+            extra = mebibytes(tight_headroom.needed_limit - tight_headroom.limit)
+            yield (
+                pod,
+                PASSED,
+                f"{tight_headroom}; during an upgrade, the container gets {extra} more",
+            )
+        elif tight_headroom:
             why = room.why_not_enlarged(pod, spec) or pod_checks.MORE_MEMORY
-            more = "" if thin.lacks else ", and a new version may need 50 % more"
-            yield pod, BLOCK if room.lacks_memory(pod, spec) else WARN, f"{thin}{more}; {why}"
+            more = (
+                "" if tight_headroom.is_insufficient else ", and a new version may need 50 % more"
+            )
+            yield (
+                pod,
+                BLOCK if room.lacks_memory(pod, spec) else WARN,
+                f"{tight_headroom}{more}; {why}",
+            )
         elif (last := lacked_resources(pod)) and last.reason is FailureReason.MEMORY_HEADROOM:
             yield pod, WARN, f"the last upgrade did not start: {last.message}"
 

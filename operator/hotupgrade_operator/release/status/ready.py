@@ -25,8 +25,8 @@ from hotupgrade_operator.release.model.condition import (
 from hotupgrade_operator.release.model.resolution import Resolved
 from hotupgrade_operator.release.model.revisions import last_rejected, version_name
 from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.pods.rollout_state import RolloutState
 from hotupgrade_operator.release.pods.room import lacks_memory
-from hotupgrade_operator.release.pods.standing import Standing
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.outcome import completion
 from hotupgrade_operator.release.rollout.outcome.settle import Outcome
@@ -39,7 +39,7 @@ from hotupgrade_operator.release.status.preflight import summary
 from hotupgrade_operator.release.status.waits import with_cause
 from hotupgrade_operator.release.status.why_rolled import recorded_edit, with_edit
 
-WITHOUT_LAUNCHER = (Reason.NO_PODS, Standing.NOT_INJECTED.value)
+WITHOUT_LAUNCHER = (Reason.NO_PODS, RolloutState.NOT_INJECTED.value)
 ROLLOUT_CONTINUES = "the workload's rollout has not ended yet"
 
 
@@ -69,11 +69,11 @@ def _main_fact(outcome: Outcome, after: HotUpgradeStatus) -> ConditionContent:
             return false(found.reason, text)
         missing = _creation_failed(wanted, progress) or _no_pods(wanted)
         return false(missing.reason, f"{missing.message}; {found.message}")
-    are_done = 0 < plan.standings.number(Standing.DONE) == len(plan.standings.present)
+    are_done = 0 < plan.rollout_states.number(RolloutState.DONE) == len(plan.rollout_states.present)
     has_version = complete or (are_done and not plan.overdue)
     if (
         has_version
-        and plan.standings
+        and plan.rollout_states
         and not after.ready_pods
         and not completion.replaces_pods(wanted)
     ):
@@ -123,7 +123,7 @@ def progress_text(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> str:
     if after.analysis:
         result = metric_results.result(after.analysis)
         pods += f"; analysis {result.phase.value}: {result.message}"
-    problem = traffic.problem(wanted, plan.standings) or _first_delay(wanted)
+    problem = traffic.problem(wanted, plan.rollout_states) or _first_delay(wanted)
     return f"{pods}; {problem}" if problem else pods
 
 
@@ -163,7 +163,7 @@ def _when_complete(outcome: Outcome, after: HotUpgradeStatus, progress: str) -> 
     if missed := missed_injection.pods_missing_injection(wanted):
         text += f"; only a new pod gets all of the spec: {summarize_pods(len(missed), *missed[0])}"
         text += _why_kept_text(wanted)
-    if not plan.standings:
+    if not plan.rollout_states:
         return true(Reason.SCALED_TO_ZERO, text)
     return true(Reason.UPGRADED, "; ".join([text, *evidence.lines(wanted.spec, after)]))
 
@@ -171,7 +171,7 @@ def _when_complete(outcome: Outcome, after: HotUpgradeStatus, progress: str) -> 
 def _rolling_out(wanted: Wanted, plan: Plan) -> ConditionContent:
     """A failed pull does not stall it: the node tries again, as it does without hotupgrade."""
     image = wanted.app.image
-    failing = (pod for pod in wanted.staying_pods if pod.lacks_image and pod.origin == image)
+    failing = (pod for pod in wanted.active_pods if pod.lacks_image and pod.origin == image)
     if pod := next(failing, None):
         text = f"the node of {pod.name} cannot pull {image}: check its name, tag and pull secret"
         text += f"; `kubectl describe pod {pod.name}` says why"
@@ -308,8 +308,10 @@ def _in_progress(outcome: Outcome, after: HotUpgradeStatus, progress: str) -> Co
         what = "another image" if wanted.rolls_out_image else "its pod template"
         text = f"the workload is rolling out {what}; the upgrade begins after that"
         return false(Reason.WORKLOAD_ROLLING, text)
-    waiting = plan.standings.at(Standing.WAITING)
-    is_due = waiting and plan.goal is Goal.UPGRADE and not plan.standings.has(Standing.RUNNING)
+    waiting = plan.rollout_states.at(RolloutState.WAITING)
+    is_due = (
+        waiting and plan.goal is Goal.UPGRADE and not plan.rollout_states.has(RolloutState.RUNNING)
+    )
     if is_due and all(lacks_memory(pod, wanted.spec) for pod in waiting):
         findings = [e for e in after.preflight if e.check == PreflightCheck.MEMORY_HEADROOM]
         return false(Reason.PREFLIGHT, f"{progress}; {summary(findings)}")
@@ -321,7 +323,7 @@ def _in_progress(outcome: Outcome, after: HotUpgradeStatus, progress: str) -> Co
         return false(Reason.PAUSED, progress)
     if plan.network is not None and plan.network.blocking:
         return false(plan.network.reason, f"{progress}; {plan.network.message}")
-    if not plan.standings:
+    if not plan.rollout_states:
         return _no_pods(wanted)
     # The last pod of a rolling update may wait for its agent. That is no hot upgrade.
     if after.awaits_last_pod and not wanted.release.holds_rollout:

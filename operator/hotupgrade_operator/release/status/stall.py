@@ -9,10 +9,10 @@ from hotupgrade_operator.release.delivery.replace.missed_injection import (
 )
 from hotupgrade_operator.release.delivery.replace.rolling import STUCK
 from hotupgrade_operator.release.model.condition import ConditionContent, Reason, false
-from hotupgrade_operator.release.model.delivery import Cause
+from hotupgrade_operator.release.model.delivery import FallbackReason
 from hotupgrade_operator.release.model.revisions import version_name
 from hotupgrade_operator.release.model.wanted import Wanted
-from hotupgrade_operator.release.pods.standing import FINISHED, Standing
+from hotupgrade_operator.release.pods.rollout_state import FINISHED, RolloutState
 from hotupgrade_operator.release.rollout.outcome import completion
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.status import pod_reports
@@ -49,13 +49,15 @@ def _stall_of_remaining_pods(
     wanted: Wanted, plan: Plan, *, is_stable: bool
 ) -> ConditionContent | None:
     """Names the first pod that lacks the version, if none of them can get it hot."""
-    left = plan.standings.without(*FINISHED)
+    left = plan.rollout_states.without(*FINISHED)
     obstacles = pod_obstacles(wanted, left)
-    lasting = [each for each in obstacles.values() if each.cause is not Cause.MEMORY_HEADROOM]
+    lasting = [
+        each for each in obstacles.values() if each.reason is not FallbackReason.MEMORY_HEADROOM
+    ]
     if not left or len(lasting) < len(left):
         return None
     pod, where = left[0]
-    if where in (Standing.NOT_INJECTED, Standing.NOT_CAPABLE):
+    if where in (RolloutState.NOT_INJECTED, RolloutState.NOT_CAPABLE):
         return false(where.value, f"{pod.name}: {pod_reports.problem_of(pod, where)}")
     if pod.crash_looping and pod.committed_revision == plan.target.revision:
         text = f"{pod.name} has the version, and its app crashes at each start: see `kubectl logs`"
@@ -68,9 +70,9 @@ def _stall_of_remaining_pods(
     # Here a deleted pod would boot the stable version, which may be what crashes.
     if not (wanted.spec.strategy.may_roll or is_stable):
         advice = "set spec.strategy.type to HotIfPossible to allow a rolling update"
-        return false(obstacle.cause.value, f"{obstacle.message}; {advice}")
+        return false(obstacle.reason.value, f"{obstacle.message}; {advice}")
     text = f"{pod.name} does not run the version: {obstacle.message}; delete the pod to replace it"
-    return false(obstacle.cause.value, text)
+    return false(obstacle.reason.value, text)
 
 
 def with_ignored_image(wanted: Wanted) -> ConditionContent | None:
@@ -119,4 +121,6 @@ def _may_still_complete(wanted: Wanted, plan: Plan) -> bool:
         starts = any(pod.may_become_ready for pod in wanted.live_pods)
         if not why or (why == UNAVAILABLE and starts):
             return True
-    return any(not pod.needs_replacement for pod in plan.standings.at(Standing.UNREACHABLE))
+    return any(
+        not pod.needs_replacement for pod in plan.rollout_states.at(RolloutState.UNREACHABLE)
+    )

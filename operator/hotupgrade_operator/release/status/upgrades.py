@@ -17,7 +17,7 @@ from hotupgrade_operator.release.model.image_source import tag_of
 from hotupgrade_operator.release.model.resolution import Invalid
 from hotupgrade_operator.release.model.revisions import entry, last_rejected, stable
 from hotupgrade_operator.release.model.wanted import Wanted
-from hotupgrade_operator.release.pods.standing import Standing, failed_hand_over
+from hotupgrade_operator.release.pods.rollout_state import RolloutState, failed_hand_over
 from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, Goal
 from hotupgrade_operator.release.rollout.outcome.settle import Outcome
 from hotupgrade_operator.release.rollout.plan import Plan
@@ -240,10 +240,10 @@ class _Change:
 def _why_undo_fails(wanted: Wanted, plan: Plan) -> str:
     """Nothing rejects the target of an undo, because it is the stable version. A failed hand-over
     says nothing about that version, and a rolling update follows it."""
-    for pod in plan.standings.at(Standing.FAILED):
+    for pod in plan.rollout_states.at(RolloutState.FAILED):
         if pod.progress and not (failed_hand_over(pod) and wanted.spec.strategy.may_roll):
             return f"{pod.name}: {pod.progress.message or pod.progress.reason}"
-    for pod in wanted.staying_pods:
+    for pod in wanted.active_pods:
         if pod.boot_revision == plan.target.revision and pod.keeps_crashing and pod.start_problem:
             return f"{pod.name}: {pod.start_problem}"
     return f"no progress for {wanted.spec.progress_deadline_seconds} s" if plan.overdue else ""

@@ -26,8 +26,8 @@ type Program = tuple[str, str]  # a revision, and the first image of its pod
 
 def serves(pod: AssessedPod, plan: Plan) -> bool:
     """A halted pod stays ready while its clients wait, also if it no longer responds."""
-    is_silent = plan.goal is Goal.HALT and pod.health is PodHealth.SILENT
-    return pod.serves and not (is_silent and pod.committed_revision != plan.target.revision)
+    is_unresponsive = plan.goal is Goal.HALT and pod.health is PodHealth.UNRESPONSIVE
+    return pod.serves and not (is_unresponsive and pod.committed_revision != plan.target.revision)
 
 
 def serving_versions(wanted: Wanted, plan: Plan) -> list[ServingVersion]:
@@ -78,7 +78,7 @@ def _percentages(pod: AssessedPod) -> dict[str, int]:
         return {progress.revision: 100}
     if progress and pod.state is PodState.HOLDING and not pod.started_after_stop:
         old = progress.previous_revision or IMAGE_REVISION
-        shares = Counter({pod.restarted.get(old, old): 100 - pod.weight})
+        shares = Counter({pod.restart_revisions.get(old, old): 100 - pod.weight})
         return shares + Counter({progress.revision: pod.weight})
     return {pod.revision or pod.committed_revision or IMAGE_REVISION: 100}
 

@@ -11,7 +11,7 @@ from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
 from hotupgrade_operator.release.delivery.data.data_versions import DataVersions
 from hotupgrade_operator.release.model.wanted import Wanted
-from hotupgrade_operator.release.pods.standing import Standing
+from hotupgrade_operator.release.pods.rollout_state import RolloutState
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.outcome.completion import has_pods_without_label
 from hotupgrade_operator.release.rollout.pace.starts import max_starts_per_window
@@ -40,7 +40,7 @@ def wait_left(wanted: Wanted, status: HotUpgradeStatus, now: datetime) -> float:
 def _end_of_wait(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> str:
     """Returns an empty text if no timer runs."""
     before, window, time = wanted.seen.status, wanted.window_seconds, format_time(wanted.now)
-    if any(pod.state in AFTER_SWITCH for pod in plan.standings.at(Standing.RUNNING)):
+    if any(pod.state in AFTER_SWITCH for pod in plan.rollout_states.at(RolloutState.RUNNING)):
         # Each agent times its own window. The last one began when the weights last changed.
         same = before.wait_ends_at and before.weights == after.weights
         return before.wait_ends_at if same else _later(time, window)
@@ -100,7 +100,7 @@ def _causes(wanted: Wanted) -> Iterator[str]:
 
 def _verdict(wanted: Wanted) -> Iterator[str]:
     memory = wanted.memory
-    if not memory.awaits_verdict or memory.updated_pods < len(wanted.staying_pods):
+    if not memory.awaits_verdict or memory.updated_pods < len(wanted.active_pods):
         return
     if memory.second_try.version:
         yield "it has failed beside the old process, so the new pods are watched too"

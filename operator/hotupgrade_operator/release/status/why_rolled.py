@@ -10,9 +10,9 @@ from hotupgrade_operator.objects.kube.timestamps import is_before
 from hotupgrade_operator.objects.template_edit import TEMPLATE
 from hotupgrade_operator.release.delivery.replace.rolling import BEGUN, WITH_EDIT
 from hotupgrade_operator.release.model.actions import ReleaseWorkload, ReplacePods
-from hotupgrade_operator.release.model.causes import NO_CAUSE, CauseId, Why
+from hotupgrade_operator.release.model.causes import NO_CAUSE, Cause, CauseId
 from hotupgrade_operator.release.model.condition import Reason
-from hotupgrade_operator.release.model.delivery import Cause
+from hotupgrade_operator.release.model.delivery import FallbackReason
 from hotupgrade_operator.release.model.resolution import PullingForRollout
 from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.rollout.outcome import completion
@@ -21,14 +21,16 @@ from hotupgrade_operator.release.status.failure import ready_reason
 from hotupgrade_operator.release.status.upgrade_records import record_by_number, stable_record
 
 MAX_MESSAGE_CHARACTERS = 1000
-NOT_HELD = Why(
+NOT_HELD = Cause(
     CauseId.NOT_HELD,
     "the rollout was not held, usually because no operator answered when the image changed",
 )
-HOLD_REMOVED = Why(CauseId.HOLD_REMOVED, f"the label {LABEL_HELD} was removed during the upgrade")
-UNDER_WAY = Why(CauseId.ROLLOUT_UNDER_WAY, "the image changed before the last rolling update ended")
-NO_PODS = Why(CauseId.NO_RUNNING_POD, "the workload had no pods")
-NOT_KEPT = Why(
+HOLD_REMOVED = Cause(CauseId.HOLD_REMOVED, f"the label {LABEL_HELD} was removed during the upgrade")
+UNDER_WAY = Cause(
+    CauseId.ROLLOUT_UNDER_WAY, "the image changed before the last rolling update ended"
+)
+NO_PODS = Cause(CauseId.NO_RUNNING_POD, "the workload had no pods")
+NOT_KEPT = Cause(
     CauseId.PODS_NOT_KEPT,
     "the pods were upgraded hot, but the workload replaced them when its hold ended",
 )
@@ -38,34 +40,34 @@ def with_rollout(wanted: Wanted, plan: Plan, record: UpgradeRecord) -> UpgradeRe
     """Sets the method and the cause, if the version comes with new pods."""
     fallback, boots_target = plan.fallback, wanted.memory.fallback_revision == plan.target.revision
     if fallback and (fallback.state in BEGUN or boots_target):
-        why = _with_network(plan, Why(fallback.cause_id, fallback.message))
+        why = _with_network(plan, Cause(fallback.cause_id, fallback.message))
         return _mark_rolled(record, fallback.reason, why)
     # A restart is hot. So is the way back to the pods' own program, if the spec had an artifact.
     before = stable_record(wanted.seen.status.upgrades)
     is_hot = restart_of(plan.target.revision) or (before is not None and not before.image)
     if wanted.release is Release.LEFT_TO_WORKLOAD and (wanted.seen.workload.rolling or not is_hot):
         if wanted.image.refused and wanted.image.ref == wanted.app.image:
-            why = Why(wanted.image.cause, with_edit(wanted, wanted.image.refused))
-            return _mark_rolled(record, Cause.REQUIRES_RESTART.value, why)
+            why = Cause(wanted.image.cause, with_edit(wanted, wanted.image.refused))
+            return _mark_rolled(record, FallbackReason.REQUIRES_RESTART.value, why)
         return _mark_rolled(record, Reason.WORKLOAD_ROLLING, _why_left_to_workload(wanted, record))
     if boots_target and wanted.comes_with_edit:
-        why = Why(CauseId.TEMPLATE_CHANGED, WITH_EDIT.message)
-        return _mark_rolled(record, WITH_EDIT.cause.value, why)
+        why = Cause(CauseId.TEMPLATE_CHANGED, WITH_EDIT.message)
+        return _mark_rolled(record, WITH_EDIT.reason.value, why)
     return _mark_rolled(record, Reason.SCALED_TO_ZERO, NO_PODS) if boots_target else record
 
 
-def _why_left_to_workload(wanted: Wanted, record: UpgradeRecord) -> Why:
+def _why_left_to_workload(wanted: Wanted, record: UpgradeRecord) -> Cause:
     """The webhook stores nothing about a rollout that it does not hold, so this looks for the
     conditions of admission/holds/changed_workload.py."""
     workload, before = wanted.seen.workload, wanted.seen.status
     if record.reason == Reason.WORKLOAD_ROLLING:  # the operator has ended the hold
-        return Why(record.cause, with_edit(wanted, record.message))
+        return Cause(record.cause, with_edit(wanted, record.message))
     if edit := wanted.seen.edit.text:
-        return Why(CauseId.TEMPLATE_CHANGED, edit)
+        return Cause(CauseId.TEMPLATE_CHANGED, edit)
     if workload.replicas == 0:
         return NO_PODS
     if workload.unrollable:
-        return Why(CauseId.ROLLOUT_PAUSED, f"the rollout was not held: {workload.unrollable}")
+        return Cause(CauseId.ROLLOUT_PAUSED, f"the rollout was not held: {workload.unrollable}")
     if record.author.user:  # only a hold names one
         return HOLD_REMOVED
     is_new = record_by_number(before, record.number) is None
@@ -76,12 +78,12 @@ def with_obstacle(wanted: Wanted, plan: Plan, record: UpgradeRecord) -> UpgradeR
     """It is recorded before the hold ends. The method follows when the rollout has begun."""
     found = wanted.resolution
     obstacle = found.obstacle if isinstance(found, PullingForRollout) else NO_CAUSE
-    if why := obstacle or Why(CauseId.LABEL_IN_USE, wanted.seen.edit.used_label):
-        return _with_cause(record, Cause.REQUIRES_RESTART.value, why)
-    if record.reason in (Cause.REQUIRES_RESTART.value, Reason.WORKLOAD_ROLLING):
+    if why := obstacle or Cause(CauseId.LABEL_IN_USE, wanted.seen.edit.used_label):
+        return _with_cause(record, FallbackReason.REQUIRES_RESTART.value, why)
+    if record.reason in (FallbackReason.REQUIRES_RESTART.value, Reason.WORKLOAD_ROLLING):
         record = _with_cause(record, "", NO_CAUSE)
     # This is empty unless the plan leaves the held rollout to the workload.
-    why = next((each.why for each in plan.actions if isinstance(each, ReleaseWorkload)), NO_CAUSE)
+    why = next((each.cause for each in plan.actions if isinstance(each, ReleaseWorkload)), NO_CAUSE)
     if why and wanted.release is Release.NEW_IMAGE and not record.reason:
         return _with_cause(record, Reason.WORKLOAD_ROLLING, _with_network(plan, why))
     return record
@@ -116,18 +118,18 @@ def with_reason(record: UpgradeRecord, reason: str, message: str) -> UpgradeReco
     return replace(record, reason=str(reason), message=plain(message)[:MAX_MESSAGE_CHARACTERS])
 
 
-def _with_cause(record: UpgradeRecord, reason: str, why: Why) -> UpgradeRecord:
+def _with_cause(record: UpgradeRecord, reason: str, why: Cause) -> UpgradeRecord:
     return replace(with_reason(record, reason, why.text), cause=str(why.id))
 
 
-def _mark_rolled(record: UpgradeRecord, reason: str, why: Why) -> UpgradeRecord:
+def _mark_rolled(record: UpgradeRecord, reason: str, why: Cause) -> UpgradeRecord:
     return replace(_with_cause(record, reason, why), method=Method.ROLLED.value)
 
 
-def _with_network(plan: Plan, why: Why) -> Why:
+def _with_network(plan: Plan, why: Cause) -> Cause:
     """Names the NetworkPolicy, if that is why an agent does not respond."""
     if why.id == CauseId.NO_RESPONSE and plan.network and plan.network.blocking:
-        return Why(CauseId.NETWORK_POLICY, f"{why.text}; {plan.network.message}")
+        return Cause(CauseId.NETWORK_POLICY, f"{why.text}; {plan.network.message}")
     return why
 
 
@@ -152,25 +154,25 @@ def _deleted_pod(plan: Plan) -> str:
     return next((pod.name for pod in deleted), "")
 
 
-def _replaced_pod(wanted: Wanted, plan: Plan, record: UpgradeRecord) -> Why:
+def _replaced_pod(wanted: Wanted, plan: Plan, record: UpgradeRecord) -> Cause:
     """Returns which pod has not stayed during this upgrade, without a rolling update; empty if all
     have. Somebody else may have deleted it."""
     if (steps := plan.fallback) and plan.in_steps:
         is_begun = any(isinstance(each, ReplacePods) for each in plan.actions)
-        return Why(steps.cause_id or CauseId.POD_REPLACED, steps.message if is_begun else "")
+        return Cause(steps.cause_id or CauseId.POD_REPLACED, steps.message if is_begun else "")
     if name := _deleted_pod(plan):
-        return Why(CauseId.POD_REPLACED, f"the operator replaced the pod {name}")
+        return Cause(CauseId.POD_REPLACED, f"the operator replaced the pod {name}")
     if name := _deleted_for_undo(wanted, record):
-        return Why(CauseId.POD_REPLACED, f"the pod {name} was replaced, to go back")
+        return Cause(CauseId.POD_REPLACED, f"the pod {name} was replaced, to go back")
     if name := _created_meanwhile(wanted, record):
-        return Why(CauseId.POD_REPLACED, f"the pod {name} was created during the upgrade")
+        return Cause(CauseId.POD_REPLACED, f"the pod {name} was created during the upgrade")
     return NO_CAUSE
 
 
 def _created_meanwhile(wanted: Wanted, record: UpgradeRecord) -> str:
     """Names a pod that got the followed image by its creation. A release that goes on after a halt
     gets a new record, and its pods may have been replaced during the one before."""
-    present = wanted.staying_pods if record.image else []
+    present = wanted.active_pods if record.image else []
     if present and all(is_before(record.started_at, pod.created) for pod in present):
         return present[0].name
     since, last = record.started_at, record_by_number(wanted.seen.status, record.number - 1)

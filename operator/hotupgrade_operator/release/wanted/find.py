@@ -16,7 +16,7 @@ from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.release.delivery.checks.facts import Facts
 from hotupgrade_operator.release.delivery.checks.table import delivery, forecast
 from hotupgrade_operator.release.delivery.replace import missed_injection
-from hotupgrade_operator.release.model.causes import Why
+from hotupgrade_operator.release.model.causes import Cause
 from hotupgrade_operator.release.model.image_source import followed_scope, image_source, version_of
 from hotupgrade_operator.release.model.image_view import ImageView
 from hotupgrade_operator.release.model.memory import Memory, accepted_spec
@@ -64,7 +64,7 @@ def _find(seen: Observation, now: datetime, unchecked: Resolution | None = None)
     elif scope:
         followed = image.followed_image(seen)
         named = spec_with_ref(named, followed)
-    release = _classify(seen, follows=scope is not None, came_hot=bool(followed))
+    release = _classify(seen, follows=scope is not None, is_delivered_hot=bool(followed))
     # 2. The image's digest, command and stop signal. The spec is not accepted without them.
     # Nor is it with a known digest from a source that nobody has fetched.
     unverified = find_unverified_sources(seen, None if invalid else named, now)
@@ -95,7 +95,7 @@ def _find(seen: Observation, now: datetime, unchecked: Resolution | None = None)
     memory = msgspec.structs.replace(memory, injection=injection, sources=unverified.states)
     target = target_of(spec, memory, followed) if is_accepted else last_accepted(memory)
     # 4. The delivery, with what the nodes have found in the image.
-    image_findings = (Why.of_image(resolved), images.unknown_stop_signal)
+    image_findings = (Cause.of_image(resolved), images.unknown_stop_signal)
     known = Facts.of_reconcile(seen, spec, scope if followed else None, *image_findings)
     decided = delivery(known)
     next_forecast = (
@@ -107,7 +107,7 @@ def _find(seen: Observation, now: datetime, unchecked: Resolution | None = None)
     has_rolled = memory.fallback_revision or missed_injection.may_stay(seen, memory.rollout)
     stay = bool(scope and (all_roll or has_rolled))
     assessed = pods.assess(
-        seen, release, _without_image_command(spec, images), decided, now, missed_stay=stay
+        seen, release, _without_image_command(spec, images), decided, now, uninjected_pods_stay=stay
     )
     if release is Release.NAMED and not is_rejected(memory, target.revision, seen.generation):
         assessed = pods.assess_for_named_version(assessed, known, target.revision)
@@ -157,7 +157,7 @@ def _destination_revision(seen: Observation, memory: Memory, revision: str) -> s
     return memory.stable_revision if is_rejected(memory, revision, seen.generation) else revision
 
 
-def _classify(seen: Observation, *, follows: bool, came_hot: bool) -> Release:
+def _classify(seen: Observation, *, follows: bool, is_delivered_hot: bool) -> Release:
     hold = seen.workload.hold
     if hold.has_good_image:
         return Release.RESTART if hold.new_settings else Release.UNDO
@@ -165,7 +165,7 @@ def _classify(seen: Observation, *, follows: bool, came_hot: bool) -> Release:
         return Release.NEW_IMAGE
     if not follows:
         return Release.NAMED
-    return Release.CAME_HOT if came_hot else Release.LEFT_TO_WORKLOAD
+    return Release.DELIVERED_HOT if is_delivered_hot else Release.LEFT_TO_WORKLOAD
 
 
 def _spec_and_image_in_force(

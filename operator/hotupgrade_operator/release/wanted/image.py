@@ -30,7 +30,7 @@ from hotupgrade_operator.release.delivery.checks.table import forecast
 from hotupgrade_operator.release.delivery.hot import image_check, image_copy
 from hotupgrade_operator.release.delivery.replace import missed_injection, own_rollout, rolling
 from hotupgrade_operator.release.model.app_command import named_path
-from hotupgrade_operator.release.model.causes import NO_CAUSE, CauseId, Why
+from hotupgrade_operator.release.model.causes import NO_CAUSE, Cause, CauseId
 from hotupgrade_operator.release.model.image_source import (
     followed_scope,
     image_source,
@@ -57,7 +57,7 @@ from hotupgrade_operator.release.wanted.rejected_version import with_kept_reject
 
 NO_REF = "spec.artifact.source.oci.ref is not set"
 NO_CONTAINER = "spec.container is not set: must name one of the containers, whose image is followed"
-HAS_ROLLED = Why(CauseId.ROLLOUT_UNDER_WAY, "the workload has begun to roll out the image")
+HAS_ROLLED = Cause(CauseId.ROLLOUT_UNDER_WAY, "the workload has begun to roll out the image")
 
 
 def why_not_followed(
@@ -86,10 +86,10 @@ def followed_image(seen: Observation) -> str:
     is_free = not (seen.workload.held or seen.workload.left_behind)
     # After a rolling update has taken over, the watch may still show a pod that got the image hot.
     is_free = is_free and not (seen.memory.image.refused and seen.memory.image.ref == image)
-    got_hot = pods_with_good_image(seen, image) if is_free else []
-    in_pods = any(pod.first_image not in ("", image) for pod in got_hot)
-    came_hot = stable(seen.memory).image == image or in_pods
-    return image if came_hot or (seen.workload.held and not only_restarts) else ""
+    upgraded_pods = pods_with_good_image(seen, image) if is_free else []
+    in_pods = any(pod.first_image not in ("", image) for pod in upgraded_pods)
+    is_delivered_hot = stable(seen.memory).image == image or in_pods
+    return image if is_delivered_hot or (seen.workload.held and not only_restarts) else ""
 
 
 def resolve(
@@ -120,11 +120,11 @@ def resolve_after_inspection(seen: Observation, facts: ImageFacts, found: Resolv
     if seen.memory.image.ref != ref and facts.images.awaits_command:
         waits = pulling(seen, f"{ref} and reports its command")
         return replace(waits, comparisons=found.comparisons)
-    why = Why(CauseId.COMMAND_CHANGED, why_process_differs(facts, ref, found.image))
+    why = Cause(CauseId.COMMAND_CHANGED, why_process_differs(facts, ref, found.image))
     return _with_obstacle(found, why)
 
 
-def _with_obstacle(found: Resolved, why: Why) -> Resolved:
+def _with_obstacle(found: Resolved, why: Cause) -> Resolved:
     has_verdict = found.image.refused or found.cannot_start
     return found if has_verdict else replace(found, image=why.written_to(found.image))
 
@@ -155,7 +155,7 @@ def _resolve_followed(
     known, is_edited = seen.memory.image, seen.workload.hold.rolls
     is_known = is_resolved(source, known)
     if release is Release.NEW_IMAGE and own_rollout.has_failed(seen.memory, source.ref):
-        why = Why.of_image(known) if known.ref == source.ref else NO_CAUSE
+        why = Cause.of_image(known) if known.ref == source.ref else NO_CAUSE
         return rolling.resolve(seen, spec, source, why or HAS_ROLLED)
     is_new = release.holds_rollout and not is_known
     if is_new or is_edited:
@@ -169,7 +169,7 @@ def _resolve_followed(
             return _left_to_workload(seen, source, expected.first_cause)
     if is_known and _is_rejected(seen, pinned_spec(spec, known)):
         return Resolved(known)  # no obstacle may lead to a rolling update with this image
-    is_lost = release is Release.CAME_HOT and not is_known
+    is_lost = release is Release.DELIVERED_HOT and not is_known
     if is_lost and (earlier := _stable_image_without_launcher(seen, source.ref)):
         return Resolved(earlier)
     in_pods = image_check.resolve if scope is OciScope.IMAGE else image_copy.resolve
@@ -194,7 +194,7 @@ def _stable_image_without_launcher(seen: Observation, ref: str) -> ResolvedImage
     )
 
 
-def _left_to_workload(seen: Observation, source: OciSource, obstacle: Why = NO_CAUSE) -> Pulling:
+def _left_to_workload(seen: Observation, source: OciSource, obstacle: Cause = NO_CAUSE) -> Pulling:
     """The image gets no revision, so nothing rolls it back: it may change the data."""
     waits = pulling(seen, f"{source.ref} and reports its command")
     return PullingForRollout(waits.message, obstacle=obstacle)
@@ -218,7 +218,7 @@ def _resolve_named(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -
         if NO_PERMISSION in why:
             why += "; install the chart with images.enabled: true"
         elif image_digest(ref):  # which the init container of a new pod needs
-            obstacle = Why(CauseId.NO_COPY, f"{MAY_NOT_UPGRADE}: {why}")
+            obstacle = Cause(CauseId.NO_COPY, f"{MAY_NOT_UPGRADE}: {why}")
             with_path = msgspec.structs.replace(source, path=path)
             return rolling.resolve(seen, spec, with_path, obstacle)
         else:
@@ -241,7 +241,7 @@ def resolve_without_launcher(wanted: Wanted) -> Resolution | None:
     check = found.check if isinstance(found, Pulling) and not wanted.follows_workload else None
     if check is None:
         return None
-    started = [pod for pod in wanted.staying_pods if pod.runs]
+    started = [pod for pod in wanted.active_pods if pod.runs]
     if any(pod.injected for pod in started):
         return None
     why = "no pod has a launcher that could check it"

@@ -51,10 +51,10 @@ PULL_REMEDY = (
 
 
 def next_injection(seen: Observation, now: datetime) -> InjectionStatus:
-    return replace(_after_checks(seen, now), misled=why_misled(seen))
+    return replace(_after_checks(seen, now), misled=why_autoscaler_misreads(seen))
 
 
-def why_misled(seen: Observation) -> str:
+def why_autoscaler_misreads(seen: Observation) -> str:
     """Says why the injection would mislead an autoscaler. The result is empty once a pod may have a
     named version, because a pod without the injection would run another version."""
     if not seen.misread:
@@ -75,18 +75,18 @@ def _after_checks(seen: Observation, now: datetime) -> InjectionStatus:
         if last.cannot_start and not last.checking:
             return memory
         failed = _record_start_failure(memory, stuck[0].injection_problem, view.failed_node)
-        return replace(failed, tried_for=view.occasion, tried_at=time)
+        return replace(failed, tried_for=view.retry_key, tried_at=time)
     if view.refused:
         return replace(memory, checking="" if view.is_confirmed else InjectionCheck.DRY_RUN.value)
-    if last.tried_for != view.occasion and not last.cannot_start:
+    if last.tried_for != view.retry_key and not last.cannot_start:
         memory = InjectionStatus()
-    if last.checking == InjectionCheck.TRIAL and last.tried_for == view.occasion:
+    if last.checking == InjectionCheck.TRIAL and last.tried_for == view.retry_key:
         ended = _after_trial(memory, view, now)
         return replace(ended, tried_at=time) if ended else last
     if not _is_trial_due(seen, memory, view, now):
         return memory
     trial = InjectionCheck.TRIAL.value
-    return replace(memory, checking=trial, tried_for=view.occasion, tried_at=time)
+    return replace(memory, checking=trial, tried_for=view.retry_key, tried_at=time)
 
 
 def trial_actions(wanted: Wanted) -> list[TryAgentImage | DeleteShortLivedPod]:
@@ -195,7 +195,7 @@ def _needed_pods(seen: Observation) -> int:
 def _is_trial_due(
     seen: Observation, memory: InjectionStatus, view: InjectionView, now: datetime
 ) -> bool:
-    is_new = memory.tried_for != view.occasion
+    is_new = memory.tried_for != view.retry_key
     if memory.cannot_start:
         pause = PAUSES_SECONDS[min(memory.failures, len(PAUSES_SECONDS)) - 1]
         return is_new or seconds_since(memory.tried_at, now) >= pause

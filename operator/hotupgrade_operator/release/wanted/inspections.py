@@ -37,12 +37,12 @@ def update_image_view(
         why = "" if seen.can_follow else image_process.suspected_stop_signal(facts)
         return replace(facts.images, unknown_stop_signal=why)
     text = f"{seen.generation} {facts.app.image} {seen.request} {seen.memory.restart.number}"
-    occasion = hashlib.sha256(text.encode()).hexdigest()[:10]
+    retry_key = hashlib.sha256(text.encode()).hexdigest()[:10]
     # A release may be the fix for an app that is down, so it then does not wait for a new node.
     is_urgent = seen.workload.held and not any(p.ready and not p.is_down for p in seen.pods)
     results = [*seen.shared_images, *results_of(seen.inspection_pods, now, is_urgent)]
     view = _with_results(
-        facts.images, image_process.inspection_requests(facts, image), results, occasion
+        facts.images, image_process.inspection_requests(facts, image), results, retry_key
     )
     known = replace(facts, images=view)
     command, unknown = image_process.image_command(known), image_process.unknown_stop_signal(known)
@@ -54,12 +54,12 @@ def _with_results(
     view: ImageView,
     asked: Sequence[InspectionRequest],
     results: Iterable[ImageConfig],
-    occasion: str,
+    retry_key: str,
 ) -> ImageView:
-    """A failed inspection is tried again at another `occasion`."""
-    known = {(c.ref, c.digest): c for c in view.configs if c.tried_for in ("", occasion)}
+    """A failed inspection is tried again at another `retry_key`."""
+    known = {(c.ref, c.digest): c for c in view.configs if c.tried_for in ("", retry_key)}
     for each in results:
-        tried_for = occasion if each.problem else ""
+        tried_for = retry_key if each.problem else ""
         known.pop((each.ref, each.digest), None)
         known[each.ref, each.digest] = msgspec.structs.replace(each, tried_for=tried_for)
     for key in ((each.ref, each.digest) for each in asked if each.digest):

@@ -30,13 +30,13 @@ from hotupgrade_operator.release.model.observation import Observation, PodObserv
 from hotupgrade_operator.release.model.origin import origin
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release
 from hotupgrade_operator.release.pods.health import WarmUp, health_of
+from hotupgrade_operator.release.pods.rollout_state import has_restart
 from hotupgrade_operator.release.pods.room import (
     RESTARTED_WHILE_ENLARGED,
     limits_to_add,
     stays_enlarged,
 )
 from hotupgrade_operator.release.pods.sources import pods_with_files
-from hotupgrade_operator.release.pods.standing import has_restart
 from hotupgrade_operator.release.wanted.drift import RESTART, find_drift, why_incapable
 
 AGENT_START_SECONDS = 15.0
@@ -51,9 +51,9 @@ def assess(
     delivery: Delivery,
     now: datetime,
     *,
-    missed_stay: bool,
+    uninjected_pods_stay: bool,
 ) -> tuple[AssessedPod, ...]:
-    """With `missed_stay`, no release waits for pods that missed the webhook."""
+    """With `uninjected_pods_stay`, no release waits for pods that missed the webhook."""
     waits = spec.new_pods.on_fetch_failure is OnFetchFailure.WAIT
     app, reruns = seen.workload.app(spec.container), delivery.reruns.names
     early, in_flight = spec.strategy.early_start, set(seen.memory.in_flight)
@@ -74,15 +74,15 @@ def assess(
                 first_image=first_image,
                 origin=origin(seen, pod, first_image),
                 may_overlap=delivery.may_overlap,
-                outdated=drift.missing,
+                no_launcher_reason=drift.missing,
                 outdated_settings=drift.settings,
-                lacks=drift.missing or drift.for_handover or drift.settings,
-                incapable=why_incapable(pod, spec, drift)
+                missing_from_spec=drift.missing or drift.for_handover or drift.settings,
+                incapable_reason=why_incapable(pod, spec, drift)
                 or no_init_run(pod, reruns)
                 or _why_oversized(pod, spec),
-                needs_no_launcher=missed_stay and not (pod.injected or pod.refused),
-                booted=pod.boot_revision if waits else "",
-                not_enlarged=pod.resize_refused or _why_resize_is_stuck(pod, now),
+                needs_no_launcher=uninjected_pods_stay and not (pod.injected or pod.refused),
+                started_with=pod.boot_revision if waits else "",
+                not_enlarged_reason=pod.resize_refused or _why_resize_is_stuck(pod, now),
             )
             pods.append(_with_known_refusal(assessed, spec, seen))
     return _with_timeouts(seen, release, spec, delivery.rules, pods, now)
@@ -103,12 +103,12 @@ def assess_for_restart(
     def assessed(pod: AssessedPod) -> AssessedPod:
         had = {program_of(each): each for each in restarts if restart_of(each) <= pod.restart}
         if has_restart(pod, revision):
-            return replace(pod, restarted=had)
+            return replace(pod, restart_revisions=had)
         is_able = pod.hot_capable and pod.responds
         found = is_able and (obstacle or no_restart(pod, revision, kinds, others))
-        why = f"{NO_HOT_RESTART}: {found}" if found else pod.incapable
+        why = f"{NO_HOT_RESTART}: {found}" if found else pod.incapable_reason
         in_place = pod.twin is not None and pod.twin.app.version.revision == program_of(revision)
-        return replace(pod, restarted=had, incapable=why, restarts_in_place=in_place)
+        return replace(pod, restart_revisions=had, incapable_reason=why, restarts_in_place=in_place)
 
     return tuple(map(assessed, pods))
 
@@ -164,11 +164,11 @@ def _with_known_refusal(pod: AssessedPod, spec: HotUpgradeSpec, seen: Observatio
     }
     known |= seen.workload.not_resizable.get(pod.record.container, {})
     is_resizing = pod.enlargement is not None and not pod.is_enlarged
-    if pod.not_enlarged or is_resizing or not known:
+    if pod.not_enlarged_reason or is_resizing or not known:
         return pod
     needed = zip((MEMORY, CPU), limits_to_add(pod, spec), strict=True)
     why = next((known[resource] for resource, limit in needed if limit and resource in known), "")
-    return replace(pod, not_enlarged=why) if why else pod
+    return replace(pod, not_enlarged_reason=why) if why else pod
 
 
 def _why_resize_is_stuck(pod: PodObservation, now: datetime) -> str:
@@ -206,19 +206,25 @@ def _with_timeouts(
             )
         began = seen.memory.unreachable_since.get(pod.name, "")
         # A StatefulSet gives a new pod the name of the old one.
-        silent = seconds_since(began, now) if began >= pod.created else 0.0
+        unresponsive_seconds = seconds_since(began, now) if began >= pod.created else 0.0
         if pod.runs:
             may_be_cut_off = pod.agent is None and serves and not rollout_waits
-            replaced = not may_be_cut_off and (pod.crash_looping or silent >= TIMEOUT_SECONDS)
+            replaced = not may_be_cut_off and (
+                pod.crash_looping or unresponsive_seconds >= TIMEOUT_SECONDS
+            )
         else:
             timed_out = seconds_since(pod.created, now) >= TIMEOUT_SECONDS
             is_needed = seen.workload.rolling or not serves or _blocks_release(seen, rules, pod)
             replaced = bool(pod.agent_error) and timed_out and is_needed
         # An agent that is cut off goes on with its upgrade, but not forever.
-        ended = replaced or silent >= max(spec.progress_deadline_seconds, TIMEOUT_SECONDS)
+        ended = replaced or unresponsive_seconds >= max(
+            spec.progress_deadline_seconds, TIMEOUT_SECONDS
+        )
         is_new = pod.agent is None and not (pod.revision_label or pod.crash_looping)
         # The status does not list every silent agent, and a release waits for one that starts.
-        waited = max(silent, seconds_since(pod.ready_since, now) if pod.ready_since else 0.0)
+        waited = max(
+            unresponsive_seconds, seconds_since(pod.ready_since, now) if pod.ready_since else 0.0
+        )
         starts = is_new and pod.injected and pod.runs and waited < AGENT_START_SECONDS
         return replace(
             pod, needs_replacement=replaced, upgrade_has_ended=ended, is_agent_starting=starts

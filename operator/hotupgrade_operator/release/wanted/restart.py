@@ -129,7 +129,7 @@ def _has_only_newer_pods(seen: Observation, memory: Memory) -> bool:
     rejected = _rejected_entry(seen, memory, memory.rejected_revision)
     if seen.workload.held or seen.workload.rolling or not rejected:
         return False
-    pods = [pod for pod in seen.pods if not pod.is_ending]
+    pods = [pod for pod in seen.pods if not pod.is_shutting_down]
     are_new = bool(pods) and all(pod.ready and pod.restart >= memory.restart.number for pod in pods)
     return are_new and memory.has_stable_program(memory.rejected_revision)
 
@@ -198,7 +198,7 @@ def _new_reports(
     number = restart_of(revision)
     if not (number or rejected or revision == seen.memory.stable_revision):
         return []  # an upgrade is finished first
-    agents = [(pod, pod.agent) for pod in seen.pods if pod.agent and not pod.is_ending]
+    agents = [(pod, pod.agent) for pod in seen.pods if pod.agent and not pod.is_shutting_down]
     reports = [(pod, agent.objects) for pod, agent in agents if agent.objects]
     current = [each for pod, each in reports if max(pod.restart, each.restart) >= number]
     if current or rejected is None:

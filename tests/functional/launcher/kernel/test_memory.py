@@ -83,12 +83,12 @@ def test_upgrade_is_refused_when_the_old_process_leaves_too_little_memory(app: L
     launcher = app.launcher
     urllib.request.urlopen(app.url, timeout=10).close()
     before = memory_headroom(launcher)
-    assert before is None or not (before.lacks or before.tight)
+    assert before is None or not (before.is_insufficient or before.is_tight)
     urllib.request.urlopen(f"{app.url}hold", timeout=10).close()
     refused = launcher.call("upgrade", "--exec", str(go_server("v2")))
     after = memory_headroom(launcher)  # the status has the figures that caused the refusal
     assert after is not None
-    assert after.lacks
+    assert after.is_insufficient
     assert "the memory limit, 96 MiB" in str(after)
     assert refused.returncode != 0
     assert "MemoryHeadroom" in refused.stderr
@@ -113,7 +113,7 @@ def test_start_of_the_old_process_is_measured_and_its_peak_must_fit(cgroup, tmp_
         (old,) = launcher.status()["generations"]
         assert old["rssBytes"] < 30 << 20 < 80 << 20 < old["peakBytes"]
         assert "MemoryHeadroom" in launcher.call("upgrade", "--exec", sys.executable).stderr
-        assert memory_headroom(launcher).lacks
+        assert memory_headroom(launcher).is_insufficient
         assert launcher.states() == ["serving"]
 
 

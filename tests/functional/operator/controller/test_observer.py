@@ -143,7 +143,7 @@ async def test_pods_are_judged_by_the_last_accepted_spec_while_a_later_one_is_re
         wanted = await observed(made, status=before, **wrong)
         assert wanted.resolution.reason == "InvalidSpec"
         (found,) = wanted.pods
-        assert (found.injected, found.outdated) == (True, "")
+        assert (found.injected, found.no_launcher_reason) == (True, "")
 
 
 async def test_agent_is_asked_where_its_pod_says_that_it_listens() -> None:

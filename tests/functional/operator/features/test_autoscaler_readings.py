@@ -101,13 +101,13 @@ async def test_costly_start_of_any_pod_counts_for_an_autoscaler():
     async with parts(CPU) as found:
         await found.misread()
         seen = world(GOOD).seen
-        assert (await found.observer.observe_overlap(seen)).pods_for_start == 0
+        assert (await found.observer.observe_overlap(seen)).pods_per_start == 0
         process = ProcessGeneration(number=1, state=ProcessState.SERVING, start_cpu_seconds=9)
         *others, last = seen.pods
         launcher = LauncherStatus(sequence=1, mode=Mode.TRANSPARENT, generations=[process])
         agent = msgspec.structs.replace(last.agent, launcher=launcher)
         seen = replace(seen, pods=(*others, msgspec.structs.replace(last, agent=agent)))
-        assert (await found.observer.observe_overlap(seen)).pods_for_start > 1
+        assert (await found.observer.observe_overlap(seen)).pods_per_start > 1
 
 
 async def test_new_status_of_an_autoscaler_causes_no_reconcile():

@@ -10,7 +10,7 @@ from hotupgrade_operator.features.reporting.metrics import hot_upgrade_metrics
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.wanted import Wanted
-from hotupgrade_operator.release.pods.standing import REPORTED, Standing, Standings
+from hotupgrade_operator.release.pods.rollout_state import REPORTED, RolloutState, RolloutStates
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.wanted.find import find_wanted
@@ -38,16 +38,18 @@ def seen(*pods: PodObservation) -> Wanted:
     return find_wanted(Observation("shop", "web", "uid", 1, spec, HotUpgradeStatus(), pods), NOW)
 
 
-def plan(*standings: tuple[PodObservation, Standing]) -> Plan:
-    return Plan(Goal.UPGRADE, TARGET, HotUpgradeStatus(), standings=Standings(standings))
+def plan(*rollout_states: tuple[PodObservation, RolloutState]) -> Plan:
+    return Plan(
+        Goal.UPGRADE, TARGET, HotUpgradeStatus(), rollout_states=RolloutStates(rollout_states)
+    )
 
 
 def test_pods_are_counted_by_standing_and_zeros_are_exposed() -> None:
     pods = [
-        (world.pod("a"), Standing.DONE),
-        (world.pod("b"), Standing.DONE),
-        (world.pod("c"), Standing.FAILED),
-        (pod("d"), Standing.DONE),  # and it does not answer any more
+        (world.pod("a"), RolloutState.DONE),
+        (world.pod("b"), RolloutState.DONE),
+        (world.pod("c"), RolloutState.FAILED),
+        (pod("d"), RolloutState.DONE),  # and it does not answer any more
     ]
     state = hot_upgrade_metrics(seen(), plan(*pods), HotUpgradeStatus())
     assert {name: count for name, count in state.pods.items() if count} == {
@@ -55,7 +57,7 @@ def test_pods_are_counted_by_standing_and_zeros_are_exposed() -> None:
         "Failed": 1,
         "AgentUnreachable": 1,
     }
-    assert set(state.pods) == {standing.value for standing in REPORTED}
+    assert set(state.pods) == {rollout_state.value for rollout_state in REPORTED}
 
 
 def test_revisions_come_from_the_agents_or_the_pod_labels() -> None:

@@ -10,7 +10,7 @@ new pods.
     pod_checks.py        running pods
     image_process.py     the command and the stop signal of an image
     prerequisites.py     what a user must still add, for warnings and the condition Ready
-    foreseen.py          what a template shows of causes that only pods or a release confirm
+    predictions.py       what a template shows of causes that only pods or a release confirm
     fields.py            every field of a workload and an image, and what becomes of it
 
 The reconcile, the webhooks and the plugin each have one constructor of `Facts`. The web page reads

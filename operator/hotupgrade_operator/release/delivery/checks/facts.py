@@ -16,7 +16,7 @@ from hotupgrade_operator.objects.kube.pod_template import Container, PodSpec
 from hotupgrade_operator.objects.kube.rollout_rules import RolloutRules
 from hotupgrade_operator.objects.template_edit import NO_EDIT, TemplateEdit
 from hotupgrade_operator.objects.workload import Workload
-from hotupgrade_operator.release.model.causes import NO_CAUSE, Why
+from hotupgrade_operator.release.model.causes import NO_CAUSE, Cause
 from hotupgrade_operator.release.model.delivery import Way
 from hotupgrade_operator.release.model.image_source import follows_workload
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
@@ -35,9 +35,9 @@ class Facts:
     can_change_images: bool  # the chart has images.whole
     changed: frozenset[str]  # the fields that the release changes
     no_twin: str  # why the webhook would give a new pod none
-    refused_image: Why  # why running pods cannot get the image
+    refused_image: Cause  # why running pods cannot get the image
     unknown_stop_signal: str  # why the old process would not get its own
-    alone: str  # why the running pods allow no second process
+    no_overlap: str  # why the running pods allow no second process
     identity_sign: str  # see pods/second_process.py
     misread_overlap: str  # which autoscaler would take the memory of a second process for load
     admission: Admission  # what other webhooks do to a pod
@@ -67,7 +67,7 @@ class Facts:
             no_twin="",
             refused_image=NO_CAUSE,
             unknown_stop_signal="",
-            alone="",
+            no_overlap="",
             identity_sign="",
             misread_overlap="",
             admission=NOT_ASKED,
@@ -99,16 +99,18 @@ class Facts:
         seen: Observation,
         spec: HotUpgradeSpec,
         followed: OciScope | None,
-        refused_image: Why,
+        refused_image: Cause,
         unknown_stop_signal: str,
     ) -> Self:
         """`followed` is the scope if the release is the workload's image, and else None."""
-        workload, present = seen.workload, sum(not pod.is_ending for pod in seen.pods)
+        workload, present = seen.workload, sum(not pod.is_shutting_down for pod in seen.pods)
         nodes = max(workload.last_nodes, present)  # a pod that is being replaced still counts
         if (kernel := seen.memory.injection.kernel) and not any(p.injected for p in seen.pods):
             workload = replace(workload, kernels=frozenset({kernel}))  # a launcher knows better
         begun = frozenset(_ways_begun(seen))
-        fixed = (name for p in seen.pods if not p.is_ending for name in p.record.other_containers)
+        fixed = (
+            name for p in seen.pods if not p.is_shutting_down for name in p.record.other_containers
+        )
         return cls(
             spec=spec,
             workload=workload,
@@ -120,9 +122,9 @@ class Facts:
             no_twin="",  # IMAGE_CHECKS ask each pod
             refused_image=refused_image,
             unknown_stop_signal=unknown_stop_signal,
-            alone=_why_no_second_process(spec, seen.pods, begun),
+            no_overlap=_why_no_second_process(spec, seen.pods, begun),
             identity_sign=identity_sign(seen),
-            misread_overlap=seen.overlap_reading.of_memory,
+            misread_overlap=seen.overlap_reading.memory_problem,
             admission=seen.admission,
             edit=seen.edit,
             no_injection=seen.memory.injection.problem,

@@ -17,7 +17,7 @@ class Honoured:
 
 
 @dataclass(frozen=True)
-class NoConcern:
+class NotApplicable:
     why: str
 
 
@@ -29,16 +29,16 @@ class Checked:
     test: str = ""
 
 
-Verdict = Honoured | NoConcern | Checked
+Verdict = Honoured | NotApplicable | Checked
 
 NETWORK_VOLUMES = ("nfs", "cephfs", "glusterfs", "azureFile", "quobyte")  # many nodes write them
 
-_PARTS = NoConcern("its fields have rows of their own")
-_SAME_POD = NoConcern("it applies to the pod, which stays, and a new pod would get the same")
-_SAME_CONTAINER = NoConcern("the new process inherits it from the container")
-_CONTROLLER = NoConcern("the workload's controller goes on creating and deleting pods by it")
+_PARTS = NotApplicable("its fields have rows of their own")
+_SAME_POD = NotApplicable("it applies to the pod, which stays, and a new pod would get the same")
+_SAME_CONTAINER = NotApplicable("the new process inherits it from the container")
+_CONTROLLER = NotApplicable("the workload's controller goes on creating and deleting pods by it")
 _AVAILABLE = Checked(Id.MAX_UNAVAILABLE, "unit/operator/release/delivery/hot/test_stop_first.py")
-_SURGE = NoConcern("no pod is added; the HotUpgrade's strategy limits the second processes")
+_SURGE = NotApplicable("no pod is added; the HotUpgrade's strategy limits the second processes")
 _NOT_HELD = Honoured("unit/operator/admission/holds/test_changed_workload.py")
 _NOT_INJECTED = Checked(Id.NO_LAUNCHER)
 _PERSISTENT = Checked(Id.DATA_VOLUME)
@@ -92,12 +92,14 @@ _ROWS: Mapping[str, Mapping[str, Verdict]] = {
         "resources": Checked(Id.MEMORY_LIMIT, "unit/operator/clients/test_pod_memory.py"),
         "imagePullSecrets": Honoured("e2e/test_images.py"),
         "terminationGracePeriodSeconds": _STOPPED,
-        "activeDeadlineSeconds ephemeralContainers": NoConcern("a template may not have it"),
-        "evictionResponders": NoConcern("a rolling update evicts no pod either"),
-        "enableServiceLinks": NoConcern("it promises only Services that are older than the pod"),
+        "activeDeadlineSeconds ephemeralContainers": NotApplicable("a template may not have it"),
+        "evictionResponders": NotApplicable("a rolling update evicts no pod either"),
+        "enableServiceLinks": NotApplicable(
+            "it promises only Services that are older than the pod"
+        ),
         "affinity nodeName nodeSelector tolerations topologySpreadConstraints overhead "
         "preemptionPolicy priority priorityClassName schedulerName schedulingGates "
-        "schedulingGroup": NoConcern("it chooses a node, and the pod has one"),
+        "schedulingGroup": NotApplicable("it chooses a node, and the pod has one"),
         "automountServiceAccountToken serviceAccount serviceAccountName dnsConfig dnsPolicy "
         "hostAliases hostname hostnameOverride setHostnameAsFQDN subdomain hostIPC hostPID "
         "hostUsers shareProcessNamespace securityContext": _SAME_POD,
@@ -126,7 +128,9 @@ _ROWS: Mapping[str, Mapping[str, Verdict]] = {
         "initialDelaySeconds timeoutSeconds periodSeconds": _PROBED,
         "successThreshold": Honoured("test_success_threshold_takes_as_long_as_the_kubelets"),
         "failureThreshold": Honoured("functional/agent/probe/test_liveness.py"),
-        "terminationGracePeriodSeconds": NoConcern("it applies when the kubelet ends a container"),
+        "terminationGracePeriodSeconds": NotApplicable(
+            "it applies when the kubelet ends a container"
+        ),
     },
     "HTTPGetAction": {"httpHeaders path scheme": _PROBED, "host port protocol": _ASKED},
     "TCPSocketAction": {"host port": _ASKED},
@@ -164,7 +168,7 @@ _ROWS: Mapping[str, Mapping[str, Verdict]] = {
         "User Env WorkingDir Volumes": _COMPARED,
         "Entrypoint Cmd": Checked(Id.REQUIRES_RESTART, "e2e/test_image_commands.py"),
         "StopSignal": Checked(Id.UNKNOWN_STOP_SIGNAL, "e2e/test_image_commands.py"),
-        "ExposedPorts Labels ArgsEscaped Healthcheck Memory MemorySwap CpuShares": NoConcern(
+        "ExposedPorts Labels ArgsEscaped Healthcheck Memory MemorySwap CpuShares": NotApplicable(
             "it has no effect on a Linux container in Kubernetes"
         ),
     },

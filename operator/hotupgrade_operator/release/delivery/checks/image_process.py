@@ -133,7 +133,7 @@ def why_process_differs(facts: ImageFacts, ref: str, image: ResolvedImage) -> st
     kinds = {
         (pod.first_image, pod.first_image_key, pod.command): pod
         for pod in facts.pods
-        if pod.injected and not pod.is_ending
+        if pod.injected and not pod.is_shutting_down
     }
     found = (_other_command(facts, p, new) or _other_signal(facts, p, new) for p in kinds.values())
     return next(filter(None, found), "")
@@ -146,7 +146,7 @@ def token_for_moved_tag(facts: ImageFacts) -> str:
     if config is None or (command := _command(facts, config)) is None:
         return ""
     others = (p for p in facts.pods if p.command_of_image and p.command != tuple(command))
-    present = (pod for pod in others if pod.injected and not pod.is_ending)
+    present = (pod for pod in others if pod.injected and not pod.is_shutting_down)
     if not any(_first_image(pod)[1] == config.digest for pod in present):
         return ""
     digests = sorted(each.digest for each in facts.images.configs if each.ref == config.ref)

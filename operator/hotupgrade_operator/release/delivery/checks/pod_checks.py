@@ -14,12 +14,12 @@ from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_api.strategy import StrategyType
 from hotupgrade_operator.objects.records.image_container import NO_PERMISSION, reader_name
 from hotupgrade_operator.release.delivery.checks.overlap_checks import MUST_STOP
-from hotupgrade_operator.release.model.causes import NO_CAUSE, CauseId, Why
+from hotupgrade_operator.release.model.causes import NO_CAUSE, Cause, CauseId
 from hotupgrade_operator.release.model.image_source import image_source
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
 from hotupgrade_operator.release.model.revisions import STABLE
 from hotupgrade_operator.release.model.wanted import AssessedPod
-from hotupgrade_operator.release.pods import room, standing
+from hotupgrade_operator.release.pods import rollout_state, room
 
 MAY_NOT_UPGRADE = "the operator may not upgrade running pods"
 CREATED_BEFORE = "it was created before scope Image was set; a new pod gets one"
@@ -37,7 +37,7 @@ def no_launcher(_: HotUpgradeSpec, pod: PodObservation) -> str:
 
 
 def no_hot_restart(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
-    return not_capable(spec, pod) if pod.incapable.startswith(NO_HOT_RESTART) else ""
+    return not_capable(spec, pod) if pod.incapable_reason.startswith(NO_HOT_RESTART) else ""
 
 
 def old_values(_: HotUpgradeSpec, pod: AssessedPod) -> str:
@@ -46,7 +46,7 @@ def old_values(_: HotUpgradeSpec, pod: AssessedPod) -> str:
 
 def outdated(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
     """Its agent could go hot, but the pod lacks something that the spec asks for."""
-    return not_capable(spec, pod) if pod.incapable else ""
+    return not_capable(spec, pod) if pod.incapable_reason else ""
 
 
 def not_capable(_: HotUpgradeSpec, pod: AssessedPod) -> str:
@@ -101,14 +101,14 @@ def found_shared_file(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
 
 def failed_in_pod(_: HotUpgradeSpec, pod: AssessedPod) -> str:
     """Finds a failure that the pod or its old process has caused. The version may be good."""
-    failed = standing.failed_hand_over(pod)
+    failed = rollout_state.failed_hand_over(pod)
     return f"{pod.name}: {failed.message}" if failed else ""
 
 
 def incomplete_program(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
-    failed = standing.found_other_libraries(pod)
+    failed = rollout_state.found_other_libraries(pod)
     if failed is None and image_source(spec.artifact) is not None:
-        failed = standing.fetch_failed(pod)
+        failed = rollout_state.fetch_failed(pod)
     return f"{pod.name}: {failed.message}" if failed else ""
 
 
@@ -151,7 +151,7 @@ def no_image_change(_: HotUpgradeSpec, pod: PodObservation) -> str:
     return f"{pod.name}: {why}" if why else ""
 
 
-def too_many_images(seen: Observation, spec: HotUpgradeSpec, digest: str) -> Why:
+def too_many_images(seen: Observation, spec: HotUpgradeSpec, digest: str) -> Cause:
     """Returns why the image with this digest is to come in new pods, although it could come hot.
     It is asked once, before the image begins, and never applies to HotOnly or to a way back."""
     stable = (image_source(each.artifact) for each in seen.memory.history if each.result == STABLE)
@@ -162,7 +162,7 @@ def too_many_images(seen: Observation, spec: HotUpgradeSpec, digest: str) -> Why
         kept = {pod.first_image_key, *(image_digest(each.image) for each in pod.image_containers)}
         if (count := len(kept - {"", digest})) >= MAX_IMAGES and not pod.terminating:
             why = f"{pod.name} keeps {count} images on its node, which only a new pod frees"
-            return Why(CauseId.TOO_MANY_IMAGES, why)
+            return Cause(CauseId.TOO_MANY_IMAGES, why)
     return NO_CAUSE
 
 

@@ -11,7 +11,7 @@ row's ID and the check's message to status.upgrades:
     NotHotCapable     a row of POD_CHECKS; also a pod that is older than a field of the spec, or
                       cannot restart hot
     ResourceShortage  a pod lacked processes, files or kernel memory in each of its tries
-    another Cause     the row that has it
+    another reason    the row that has it
     WorkloadRolling   no check: a FALL_BACK rule of rollout/actions/end_of_hold.py has ended the
                       hold. Or none began: the template has changed in more than a hot upgrade
                       brings, a rollout was paused or under way, or the webhook did not answer
@@ -36,16 +36,16 @@ from hotupgrade_operator.release.delivery.checks import (
     workload_checks,
 )
 from hotupgrade_operator.release.delivery.checks.facts import Facts, scope_of
-from hotupgrade_operator.release.model.causes import NO_CAUSE, Why
+from hotupgrade_operator.release.model.causes import NO_CAUSE, Cause
 from hotupgrade_operator.release.model.causes import CauseId as Id
 from hotupgrade_operator.release.model.condition import PreflightCheck as Report
 from hotupgrade_operator.release.model.delivery import (
     HOT,
     OVERLAPPING,
     STOPPING,
-    Cause,
     CheckResults,
     Delivery,
+    FallbackReason,
     Finding,
     Obstacle,
     Obstacles,
@@ -53,10 +53,10 @@ from hotupgrade_operator.release.model.delivery import (
 )
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
-from hotupgrade_operator.release.pods.standing import (
-    Standing,
-    Standings,
-    is_blocked_for_good,
+from hotupgrade_operator.release.pods.rollout_state import (
+    RolloutState,
+    RolloutStates,
+    is_permanently_blocked,
     killed_for_memory,
 )
 
@@ -66,26 +66,29 @@ class Check:
     find: Callable[[Facts], Iterable[Finding]]
     id: Id | None  # None: it only warns
     reported_as: Report | None = None  # None: it is about one release, or the user's wish
-    cause: Cause = Cause.REQUIRES_RESTART
+    reason: FallbackReason = FallbackReason.REQUIRES_RESTART
     excludes: frozenset[Way] = HOT
 
 
-def _check_of_fact(why: Callable[[Facts], str]) -> Callable[[Facts], Iterable[Finding]]:
+def _check_from_fact(why: Callable[[Facts], str]) -> Callable[[Facts], Iterable[Finding]]:
     """Makes a check of a fact that is its own message."""
     return lambda facts: [Finding("", why(facts))] if why(facts) else []
 
 
 STOP_WITH_PATH, TWIN = frozenset({Way.STOP_FIRST}), frozenset({Way.TWIN})
 WHOLE, NOT_KEEPER = TWIN | {Way.KEEPER}, HOT - {Way.KEEPER}
-_overlap_check = partial(Check, reported_as=Report.OVERLAP, cause=Cause.NO_OVERLAP)
+_overlap_check = partial(Check, reported_as=Report.OVERLAP, reason=FallbackReason.NO_OVERLAP)
 _stop_check = partial(_overlap_check, excludes=STOPPING)
-_node_check = partial(Check, reported_as=Report.NODES, cause=Cause.NOT_CAPABLE)
+_node_check = partial(Check, reported_as=Report.NODES, reason=FallbackReason.NOT_CAPABLE)
 _hook_check = partial(Check, reported_as=Report.PRE_STOP_HOOKS)
 # One of these makes the old process stop first.
 STOP_FIRST_CHECKS = (
     _overlap_check(overlap_checks.recreate, Id.RECREATE),
     Check(
-        overlap_checks.persistent_volumes, Id.DATA_VOLUME, Report.SHARED_VOLUMES, Cause.NO_OVERLAP
+        overlap_checks.persistent_volumes,
+        Id.DATA_VOLUME,
+        Report.SHARED_VOLUMES,
+        FallbackReason.NO_OVERLAP,
     ),
     _overlap_check(overlap_checks.devices, Id.DEVICE),
     _overlap_check(init_checks.shared_volumes, Id.INIT_WRITES_VOLUME),
@@ -93,16 +96,22 @@ STOP_FIRST_CHECKS = (
     _overlap_check(overlap_checks.no_surge, Id.NO_SURGE),
     _overlap_check(overlap_checks.one_identity, Id.ONE_IDENTITY),
     _overlap_check(overlap_checks.overlap_never, Id.OVERLAP_NEVER),
-    Check(_check_of_fact(lambda facts: facts.alone), Id.LOCK_OR_WORKER, cause=Cause.NO_OVERLAP),
+    Check(
+        _check_from_fact(lambda facts: facts.no_overlap),
+        Id.LOCK_OR_WORKER,
+        reason=FallbackReason.NO_OVERLAP,
+    ),
 )
 # For all pods. The first obstacle is the one that the status names.
 CHECKS = (
-    Check(workload_checks.rolling_strategy, Id.ROLLING_STRATEGY, cause=Cause.ROLLING_UPDATE),
+    Check(
+        workload_checks.rolling_strategy, Id.ROLLING_STRATEGY, reason=FallbackReason.ROLLING_UPDATE
+    ),
     Check(
         workload_checks.suspended_injection,
         Id.INJECTION_SUSPENDED,
         Report.INJECTION,
-        Cause.NOT_INJECTED,
+        FallbackReason.NOT_INJECTED,
     ),
     Check(workload_checks.on_delete, Id.ON_DELETE, Report.ROLLOUT),
     Check(workload_checks.owner, None, Report.ROLLOUT),
@@ -114,7 +123,7 @@ CHECKS = (
     Check(overlap_checks.migration, Id.INIT_MIGRATES, Report.POD_START, excludes=STOP_WITH_PATH),
     Check(overlap_checks.named_version, None, Report.POD_START, excludes=STOPPING),
     Check(workload_checks.edited_template, Id.TEMPLATE_CHANGED),
-    Check(_check_of_fact(lambda facts: facts.edit.used_label), Id.LABEL_IN_USE),
+    Check(_check_from_fact(lambda facts: facts.edit.used_label), Id.LABEL_IN_USE),
     Check(workload_checks.required_restart, Id.REQUIRES_RESTART),
     Check(workload_checks.refused_pod, Id.POD_REFUSED),
     Check(workload_checks.changed_by_others, Id.WEBHOOK_VALUE),
@@ -132,7 +141,9 @@ CHECKS = (
     Check(init_checks.other_repository, Id.INIT_REPOSITORY),
     Check(init_checks.memory, Id.INIT_MEMORY, Report.POD_START, excludes=OVERLAPPING),
     Check(
-        _check_of_fact(lambda f: f.unknown_stop_signal), Id.UNKNOWN_STOP_SIGNAL, Report.STOP_SIGNAL
+        _check_from_fact(lambda f: f.unknown_stop_signal),
+        Id.UNKNOWN_STOP_SIGNAL,
+        Report.STOP_SIGNAL,
     ),
     Check(workload_checks.real_path, Id.REAL_PATH, Report.POD_START, excludes=HOT - WHOLE),
     Check(workload_checks.ports, Id.SCTP_PORT, Report.PORTS),
@@ -148,7 +159,7 @@ CHECKS = (
     _hook_check(lifecycle_checks.pre_stop_of_replica, Id.PRE_STOP_OF_REPLICA, excludes=STOPPING),
     Check(workload_checks.twin, Id.CONTAINER_CANNOT_RESTART, Report.TWIN, excludes=WHOLE),
     Check(workload_checks.second_container, Id.SECOND_CONTAINER, Report.TWIN, excludes=TWIN),
-    Check(_check_of_fact(lambda facts: facts.no_twin), Id.NO_TWIN, Report.TWIN, excludes=WHOLE),
+    Check(_check_from_fact(lambda facts: facts.no_twin), Id.NO_TWIN, Report.TWIN, excludes=WHOLE),
     Check(overlap_checks.overlap_missing, Id.OVERLAP_MISSING, Report.OVERLAP, excludes=OVERLAPPING),
     Check(overlap_checks.autoscaler, Id.AUTOSCALER, Report.AUTOSCALERS, excludes=OVERLAPPING),
     Check(workload_checks.folder, None, Report.SCOPE, excludes=HOT - WHOLE),
@@ -164,31 +175,37 @@ IMAGE_CHECKS = {
     OciScope.PATH: ((pod_checks.no_copy, Id.NO_COPY), *_CHECKS_OF_ANY_SCOPE),
     OciScope.IMAGE: ((pod_checks.no_image_change, Id.NO_IMAGE_CHANGE), *_CHECKS_OF_ANY_SCOPE),
 }
-# For each pod with this standing. One with another standing keeps the way that it began.
-POD_CHECKS: dict[Standing, list[tuple[Callable[[HotUpgradeSpec, AssessedPod], str], Id, Cause]]] = {
-    Standing.WAITING: [
-        (pod_checks.old_values, Id.CONFIGURATION, Cause.NOT_CAPABLE),
-        (pod_checks.not_created_for_way, Id.POD_CANNOT_STOP, Cause.NO_OVERLAP),
-        (lifecycle_checks.unusable_probe_or_hook, Id.POD_PROBE_OR_HOOK, Cause.NOT_CAPABLE),
-        (pod_checks.no_cpu, Id.CPU_LIMIT, Cause.NOT_CAPABLE),
-        (pod_checks.no_memory, Id.MEMORY_LIMIT, Cause.MEMORY_HEADROOM),
-        (pod_checks.no_room_beside_sidecars, Id.POD_MEMORY_LIMIT, Cause.NOT_CAPABLE),
-        (pod_checks.mixed_versions, Id.OWN_SERVERS, Cause.NOT_CAPABLE),
+# For each pod in this state. A pod in another state keeps the way with which it began.
+POD_CHECKS: dict[
+    RolloutState, list[tuple[Callable[[HotUpgradeSpec, AssessedPod], str], Id, FallbackReason]]
+] = {
+    RolloutState.WAITING: [
+        (pod_checks.old_values, Id.CONFIGURATION, FallbackReason.NOT_CAPABLE),
+        (pod_checks.not_created_for_way, Id.POD_CANNOT_STOP, FallbackReason.NO_OVERLAP),
+        (lifecycle_checks.unusable_probe_or_hook, Id.POD_PROBE_OR_HOOK, FallbackReason.NOT_CAPABLE),
+        (pod_checks.no_cpu, Id.CPU_LIMIT, FallbackReason.NOT_CAPABLE),
+        (pod_checks.no_memory, Id.MEMORY_LIMIT, FallbackReason.MEMORY_HEADROOM),
+        (pod_checks.no_room_beside_sidecars, Id.POD_MEMORY_LIMIT, FallbackReason.NOT_CAPABLE),
+        (pod_checks.mixed_versions, Id.OWN_SERVERS, FallbackReason.NOT_CAPABLE),
     ],
-    Standing.FAILED: [
-        (pod_checks.no_version_starts, Id.NO_VERSION_STARTS, Cause.NOT_CAPABLE),
-        (pod_checks.found_tls, Id.OWN_TLS, Cause.HAND_OVER_FAILED),
-        (pod_checks.found_shared_file, Id.SHARED_FILE, Cause.HAND_OVER_FAILED),
-        (pod_checks.failed_in_pod, Id.HAND_OVER_FAILED, Cause.HAND_OVER_FAILED),
-        (pod_checks.incomplete_program, Id.PROGRAM_INCOMPLETE, Cause.HAND_OVER_FAILED),
+    RolloutState.FAILED: [
+        (pod_checks.no_version_starts, Id.NO_VERSION_STARTS, FallbackReason.NOT_CAPABLE),
+        (pod_checks.found_tls, Id.OWN_TLS, FallbackReason.HAND_OVER_FAILED),
+        (pod_checks.found_shared_file, Id.SHARED_FILE, FallbackReason.HAND_OVER_FAILED),
+        (pod_checks.failed_in_pod, Id.HAND_OVER_FAILED, FallbackReason.HAND_OVER_FAILED),
+        (pod_checks.incomplete_program, Id.PROGRAM_INCOMPLETE, FallbackReason.HAND_OVER_FAILED),
     ],
-    Standing.NOT_INJECTED: [(pod_checks.no_launcher, Id.NO_LAUNCHER, Cause.NOT_INJECTED)],
-    Standing.NOT_CAPABLE: [
-        (pod_checks.no_hot_restart, Id.CONFIGURATION, Cause.NOT_CAPABLE),
-        (pod_checks.outdated, Id.OUTDATED_POD, Cause.NOT_CAPABLE),
-        (pod_checks.not_capable, Id.NOT_CAPABLE, Cause.NOT_CAPABLE),
+    RolloutState.NOT_INJECTED: [
+        (pod_checks.no_launcher, Id.NO_LAUNCHER, FallbackReason.NOT_INJECTED)
     ],
-    Standing.UNREACHABLE: [(pod_checks.no_response, Id.NO_RESPONSE, Cause.UNREACHABLE)],
+    RolloutState.NOT_CAPABLE: [
+        (pod_checks.no_hot_restart, Id.CONFIGURATION, FallbackReason.NOT_CAPABLE),
+        (pod_checks.outdated, Id.OUTDATED_POD, FallbackReason.NOT_CAPABLE),
+        (pod_checks.not_capable, Id.NOT_CAPABLE, FallbackReason.NOT_CAPABLE),
+    ],
+    RolloutState.UNREACHABLE: [
+        (pod_checks.no_response, Id.NO_RESPONSE, FallbackReason.UNREACHABLE)
+    ],
 }
 
 
@@ -227,7 +244,7 @@ def forecast(
     seen: Observation,
     spec: HotUpgradeSpec,
     scope: OciScope,
-    refused: Why = NO_CAUSE,
+    refused: Cause = NO_CAUSE,
     no_signal: str = "",
 ) -> CheckResults:
     """Finds what would keep a new image from coming hot, before any pod has pulled it."""
@@ -243,12 +260,12 @@ def distance_from_hot(found: CheckResults) -> tuple[int, int]:
 
 def _as_admitted(obstacle: Obstacle) -> Obstacle:
     text = f"as other webhooks change the pod, {obstacle.finding.fact}"
-    return Obstacle(obstacle.cause, Finding("", text, id=obstacle.finding.id), Report.ADMISSION)
+    return Obstacle(obstacle.reason, Finding("", text, id=obstacle.finding.id), Report.ADMISSION)
 
 
 def _with_reason(obstacle: Obstacle, reasons: tuple[Obstacle, ...]) -> Obstacle:
     """An obstacle to a stop also says why one is needed."""
-    if obstacle.cause is not Cause.NO_OVERLAP:
+    if obstacle.reason is not FallbackReason.NO_OVERLAP:
         return obstacle
     message = f"{obstacle.finding.message} ({reasons[0].finding.fact})"
     return replace(obstacle, finding=replace(obstacle.finding, message=message))
@@ -261,7 +278,7 @@ def _run_checks(facts: Facts, checks: Iterable[Check]) -> list[Obstacle]:
         for finding in check.find(facts):
             key = finding.text, check.reported_as is None
             named = replace(finding, id=finding.id or str(check.id or ""))
-            found.setdefault(key, Obstacle(check.cause, named, check.reported_as))
+            found.setdefault(key, Obstacle(check.reason, named, check.reported_as))
     return [*found.values()]
 
 
@@ -283,32 +300,38 @@ def _can_replace_pods(facts: Facts, *, keeps_data: bool) -> bool:
     return kind.is_ordered or not keeps_data
 
 
-def image_obstacle(spec: HotUpgradeSpec, observed: Iterable[PodObservation]) -> Why:
+def image_obstacle(spec: HotUpgradeSpec, observed: Iterable[PodObservation]) -> Cause:
     """Returns why a pod cannot get the followed image, without asking its agent."""
     checks, present = IMAGE_CHECKS[scope_of(spec)], (p for p in observed if not p.terminating)
-    found = (Why(cause, check(spec, pod)) for pod in present for check, cause in checks)
+    found = (Cause(cause_id, check(spec, pod)) for pod in present for check, cause_id in checks)
     return next(filter(None, found), NO_CAUSE)
 
 
-def pod_obstacles(wanted: Wanted, standings: Standings) -> Obstacles:
+def pod_obstacles(wanted: Wanted, rollout_states: RolloutStates) -> Obstacles:
     """Returns the first obstacle of each pod that has not begun, and cannot go hot."""
     if common := wanted.delivery.obstacles:
         # A step would wait forever for a pod that has begun its upgrade, but cannot continue.
-        stuck = (pod for pod, at in standings if at in POD_CHECKS or is_blocked_for_good(pod, at))
+        stuck = (
+            pod for pod, at in rollout_states if at in POD_CHECKS or is_permanently_blocked(pod, at)
+        )
         return {pod.name: common[0] for pod in stuck}
-    left = [(pod, at) for pod, at in standings if at in POD_CHECKS]
+    left = [(pod, at) for pod, at in rollout_states if at in POD_CHECKS]
     found = {pod.name: why for pod, at in left if (why := _pod_obstacle(wanted.spec, pod, at))}
     # No pod is to stop twice, or out of order.
     is_new = not wanted.delivery.may_overlap and wanted.is_under_way
     if found and is_new and wanted.spec.strategy.may_roll:
         return {pod.name: found.get(pod.name, next(iter(found.values()))) for pod, _ in left}
-    failed = [name for name, each in found.items() if each.cause is Cause.HAND_OVER_FAILED]
+    failed = [
+        name for name, each in found.items() if each.reason is FallbackReason.HAND_OVER_FAILED
+    ]
     if not failed:
         return found
     text = f"in {len(failed)} pods, {found[failed[0]].message}"
-    counted = Obstacle(Cause.HAND_OVER_FAILED, Finding("", text, id=found[failed[0]].finding.id))
+    counted = Obstacle(
+        FallbackReason.HAND_OVER_FAILED, Finding("", text, id=found[failed[0]].finding.id)
+    )
     found |= dict.fromkeys(failed, counted)
-    did_harm = any(map(killed_for_memory, standings.at(Standing.FAILED)))
+    did_harm = any(map(killed_for_memory, rollout_states.at(RolloutState.FAILED)))
     if len(failed) < wanted.spec.strategy.fallback_after and not did_harm:
         return found
     return {pod.name: found.get(pod.name, counted) for pod, _ in left}  # it would fail there too
@@ -316,15 +339,23 @@ def pod_obstacles(wanted: Wanted, standings: Standings) -> Obstacles:
 
 def next_obstacle(spec: HotUpgradeSpec, pod: AssessedPod) -> Obstacle | None:
     """Returns what a release that began now would find in the pod."""
-    return _pod_obstacle(spec, pod, Standing.WAITING)
+    return _pod_obstacle(spec, pod, RolloutState.WAITING)
 
 
-def _pod_obstacle(spec: HotUpgradeSpec, pod: AssessedPod, standing: Standing) -> Obstacle | None:
-    for check, cause_id, cause in POD_CHECKS[standing]:
+def _pod_obstacle(
+    spec: HotUpgradeSpec, pod: AssessedPod, rollout_state: RolloutState
+) -> Obstacle | None:
+    for check, cause_id, reason in POD_CHECKS[rollout_state]:
         if why := check(spec, pod):
-            lasting = cause is Cause.NOT_INJECTED and bool(pod.refused) and not pod.outdated
-            room = pod.headroom if cause is Cause.MEMORY_HEADROOM else None
-            may_pass = room is not None and room.fits_twice
+            is_permanent = (
+                reason is FallbackReason.NOT_INJECTED
+                and bool(pod.refused)
+                and not pod.no_launcher_reason
+            )
+            room = pod.headroom if reason is FallbackReason.MEMORY_HEADROOM else None
+            may_be_temporary = room is not None and room.fits_twice
             finding = Finding("", why, id=cause_id)
-            return Obstacle(cause, finding, lasting=lasting, may_pass=may_pass)
+            return Obstacle(
+                reason, finding, is_permanent=is_permanent, may_be_temporary=may_be_temporary
+            )
     return None

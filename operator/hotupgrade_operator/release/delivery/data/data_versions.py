@@ -23,7 +23,7 @@ from hotupgrade_api.resource_status import HistoryEntry
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.stop_first import Permit, TouchedData
 from hotupgrade_operator.objects.records.hold import UNTOUCHED
-from hotupgrade_operator.release.delivery.plan_so_far import PlanSoFar
+from hotupgrade_operator.release.delivery.partial_plan import PartialPlan
 from hotupgrade_operator.release.model.actions import (
     Action,
     ReplacePods,
@@ -36,9 +36,9 @@ from hotupgrade_operator.release.model.metric_results import is_paused
 from hotupgrade_operator.release.model.origin import is_other_release
 from hotupgrade_operator.release.model.revisions import Target, from_history
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
-from hotupgrade_operator.release.pods.standing import (
-    Standing,
-    find_rollback_standings,
+from hotupgrade_operator.release.pods.rollout_state import (
+    RolloutState,
+    find_rollback_states,
     runs_its_image,
 )
 
@@ -89,9 +89,9 @@ class DataVersions:
         has_first_image = pod.runs_own_program and not pod.running_image
         return has_first_image and is_other_release(touched.replaces, pod.origin)
 
-    def after(self, so_far: PlanSoFar) -> Self:
+    def after(self, partial_plan: PartialPlan) -> Self:
         """Adds the pods that stop now. From then on, a new sandbox may start the version."""
-        data, target, before = self, so_far.target, self.touched
+        data, target, before = self, partial_plan.target, self.touched
         is_stable = target.revision == self.memory.stable_revision
         is_undone = self.wanted.release.has_good_image and before.image != before.replaces
         # A return to any other stable version keeps the record. New pods would otherwise get the
@@ -102,7 +102,7 @@ class DataVersions:
             return data if self.wanted.release.holds_rollout else self.without_record()
         names = _pods_that_stop(
             each
-            for each in so_far.actions
+            for each in partial_plan.actions
             if not isinstance(each, SetPermit) or each.revision == target.revision
         )
         names |= self._pods_that_start(target) | self.pods_blocked_from_fix(target)
@@ -117,15 +117,19 @@ class DataVersions:
         Such a pod goes back only with its workload."""
         return self if self.created_with_version else self.without_record()
 
-    def hold_records(self, so_far: PlanSoFar, *, goes_back: bool) -> tuple[StoreVersion, ...]:
+    def hold_records(
+        self, partial_plan: PartialPlan, *, goes_back: bool
+    ) -> tuple[StoreVersion, ...]:
         """Returns what a held workload must store before these actions. Once a version can touch
         the data, Kubernetes must create no pod with the one before."""
         hold, stored = self.wanted.seen.workload.hold, self.wanted.seen.memory
         is_changed = self.touched != hold.touched
-        if so_far.rolls or not (hold.record and (self.wanted.delivery.keeps_data or is_changed)):
+        if partial_plan.starts_rolling_update or not (
+            hold.record and (self.wanted.delivery.keeps_data or is_changed)
+        ):
             return ()
-        names = _pods_that_stop(so_far.actions)
-        reports_hold = any(isinstance(each, ReportHold) for each in so_far.actions)
+        names = _pods_that_stop(partial_plan.actions)
+        reports_hold = any(isinstance(each, ReportHold) for each in partial_plan.actions)
         is_late = stored.touched.revision and (reports_hold or not hold.touched.revision)
         if is_late:
             names |= {*stored.touched.pods}
@@ -148,14 +152,14 @@ class DataVersions:
             return False
         if not {pod.name for pod in wanted.pods}.issuperset(self.touched.pods):
             return True  # its claim outlasts a scale-down
-        standings = find_rollback_standings(wanted)
+        rollout_states = find_rollback_states(wanted)
         counted = wanted.seen.workload.replicas or 1
         if wanted.delivery.rules.is_ordered:
             # Just after a scale-down, a StatefulSet has more pods than replicas, each with its
             # claim. Another workload's extra pod is a surge, whose failure must not prevent a
             # rollback.
-            counted = max(counted, len(standings))
-        return standings.number(Standing.DONE) < counted or bool(self.created_with_version)
+            counted = max(counted, len(rollout_states))
+        return rollout_states.number(RolloutState.DONE) < counted or bool(self.created_with_version)
 
     def pods_blocked_from_fix(self, target: Target) -> set[str]:
         """Names a StatefulSet's pods that crash with an unproven named version before the target.
@@ -179,8 +183,8 @@ class DataVersions:
         if self.memory.has_stable_program(target.revision) or not target.is_named:
             return False
         # A restored pod keeps its former label until its agent answers.
-        is_silent = pod.agent is None and pod.first_revision == target.revision
-        return is_silent or pod.committed_revision == target.revision
+        is_unresponsive = pod.agent is None and pod.first_revision == target.revision
+        return is_unresponsive or pod.committed_revision == target.revision
 
     def _has_overtaken_image(self, pod: AssessedPod) -> bool:
         """A pod gets the held image if the webhook does not answer. The next image may be set
@@ -253,7 +257,7 @@ def is_outdated(wanted: Wanted, pod: AssessedPod, target: Target) -> bool:
 def _missing_pods(wanted: Wanted) -> set[str]:
     """Names the pods that the workload is about to create, as a StatefulSet would name them."""
     rules, ordinals = wanted.delivery.rules, wanted.seen.workload.spec.ordinals
-    first, present = ordinals.start if ordinals else 0, wanted.staying_pods
+    first, present = ordinals.start if ordinals else 0, wanted.active_pods
     if not rules.is_ordered and len(present) >= rules.replicas:
         return set()
     names = {f"{wanted.spec.workload_ref.name}-{first + n}" for n in range(rules.replicas)}

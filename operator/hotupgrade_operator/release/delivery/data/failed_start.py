@@ -67,7 +67,7 @@ def is_undecided(wanted: Wanted, pod: AssessedPod) -> bool:
 def persistent_start_problem(wanted: Wanted, pod: AssessedPod) -> str:
     """Returns why the version does not start in a pod that stays; empty if it still may."""
     has_version = _has_target(wanted, pod) and wanted.memory.touched.includes(pod.name)
-    if pod.ready or pod.is_ending or not has_version:
+    if pod.ready or pod.is_shutting_down or not has_version:
         return ""
     since = max(pod.created, pod.unready_since, wanted.memory.upgrade_started_at)
     is_late = seconds_since(since, wanted.now) >= GRACE_SECONDS
@@ -164,7 +164,7 @@ def _awaits_deletion(wanted: Wanted, failed: HistoryEntry) -> bool:
 
 def _awaited_pods(wanted: Wanted) -> list[AssessedPod]:
     """Returns the pods that keep a StatefulSet from replacing any."""
-    pods = wanted.staying_pods if wanted.kind.is_ordered else ()
+    pods = wanted.active_pods if wanted.kind.is_ordered else ()
     return [pod for pod in pods if pod.is_down or not pod.ready]
 
 

@@ -26,7 +26,7 @@ from hotupgrade_operator.release.model.actions import (
     CheckImage,
     TwinAction,
 )
-from hotupgrade_operator.release.model.causes import NO_CAUSE, CauseId, Why
+from hotupgrade_operator.release.model.causes import NO_CAUSE, Cause, CauseId
 from hotupgrade_operator.release.model.image_source import (
     is_of_repository,
     is_resolved,
@@ -89,8 +89,8 @@ def resolve(
     return Resolved(image, cannot_start=cannot_start)
 
 
-def no_digest(ref: str) -> Why:
-    return Why(CauseId.NO_DIGEST, f"the node reports no digest of {ref}")
+def no_digest(ref: str) -> Cause:
+    return Cause(CauseId.NO_DIGEST, f"the node reports no digest of {ref}")
 
 
 def actions(wanted: Wanted) -> Sequence[AddImageContainer | CheckImage]:
@@ -146,9 +146,9 @@ def _recent_check(pod: PodObservation, image: Image, now: datetime) -> ImageCont
     return last if is_known and seconds_since(last.finished_at, now) < FRESH_SECONDS else None
 
 
-def check_name(ref: str, occasion: str) -> str:
+def check_name(ref: str, retry_key: str) -> str:
     """`ref` is the image as the workload names it. Another occasion gets another container."""
-    return f"{PREFIX}fits-{_short_digest(ref)}-{_short_digest(occasion) if occasion else ''}"
+    return f"{PREFIX}fits-{_short_digest(ref)}-{_short_digest(retry_key) if retry_key else ''}"
 
 
 def check_for(pod: PodObservation, upgrade: str) -> ImageContainer | None:
@@ -182,7 +182,7 @@ def pods_of_check(seen: Observation, pod_uid: str, name: str) -> list[Inspection
 
 
 def has_check_pods(seen: Observation, planned: Iterable[Action]) -> bool:
-    return bool(seen.check_pods) or any(isinstance(a, CheckImage) and a.beside for a in planned)
+    return bool(seen.check_pods) or any(isinstance(a, CheckImage) and a.in_own_pod for a in planned)
 
 
 def unused_checks(wanted: Wanted) -> list[str]:
@@ -214,9 +214,9 @@ def has_other_image(pod: PodObservation, target: Target) -> bool:
     return pod.twin is not None and pod.twin.app.version.revision != program_of(target.revision)
 
 
-def unique_name(ref: str, digest: str, occasion: str) -> str:
+def unique_name(ref: str, digest: str, retry_key: str) -> str:
     """The kubelet's back-off is by the image's name, and it ignores the tag beside a digest."""
-    return f"{repository_of(ref)}:hotupgrade-{_short_digest(occasion)}@{digest}"
+    return f"{repository_of(ref)}:hotupgrade-{_short_digest(retry_key)}@{digest}"
 
 
 def _short_digest(text: str) -> str:

@@ -38,7 +38,7 @@ from hotupgrade_operator.release.delivery.hot import image_check
 from hotupgrade_operator.release.delivery.replace import rolling
 from hotupgrade_operator.release.model.actions import Action, AddImageContainer, StartUpgrade
 from hotupgrade_operator.release.model.app_command import runner
-from hotupgrade_operator.release.model.causes import NO_CAUSE, CauseId, Why
+from hotupgrade_operator.release.model.causes import NO_CAUSE, Cause, CauseId
 from hotupgrade_operator.release.model.image_source import (
     copied_source,
     is_resolved,
@@ -61,7 +61,7 @@ from hotupgrade_operator.release.model.resolution import (
 )
 from hotupgrade_operator.release.model.revisions import Target, stable
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
-from hotupgrade_operator.release.pods.standing import Standings, needs_no_copy
+from hotupgrade_operator.release.pods.rollout_state import RolloutStates, needs_no_copy
 
 PULL_SECONDS = 60.0  # the node tries again; artifact servers get as long
 STARTING_STATES = (PodState.STAGED, PodState.STARTING, PodState.PROBING)
@@ -73,7 +73,7 @@ class _Match:
 
     first_image: str
     image: str  # as the node reports it
-    brought: CopyResult
+    copy_result: CopyResult
 
 
 def resolve(
@@ -82,7 +82,7 @@ def resolve(
     """Finds the digest of the followed image and its path, or why running pods cannot get it."""
     found = _compare(seen, spec, source)
     if found.comparisons and (why := pod_checks.forbidden_container(seen.pods)):
-        obstacle = Why(CauseId.NO_COPY, f"{pod_checks.MAY_NOT_UPGRADE}: {why}")
+        obstacle = Cause(CauseId.NO_COPY, f"{pod_checks.MAY_NOT_UPGRADE}: {why}")
         return rolling.resolve(seen, spec, source, obstacle)
     may_still_roll = release.holds_rollout and spec.strategy.may_roll
     if not isinstance(found, Resolved) or found.image.refused or not may_still_roll:
@@ -124,14 +124,14 @@ def inspection_waits(wanted: Wanted, planned: Sequence[Action]) -> bool:
     return starts or any(pod.responds for pod in busy)
 
 
-def actions(wanted: Wanted, standings: Standings) -> Iterator[AddImageContainer]:
+def actions(wanted: Wanted, rollout_states: RolloutStates) -> Iterator[AddImageContainer]:
     """Adds a comparison to one pod of each first image, unless one has it already. The best pod has
     the listing from an earlier upgrade. Then adds the copies that agents wait for."""
     for each in () if isinstance(wanted.resolution, Invalid) else wanted.resolution.comparisons:
         pods = [p for p in wanted.live_pods if p.injected and p.first_image_key == each.first_image]
         for pod in image_check.choose_pod(pods, each.container, each.lister):
             yield AddImageContainer(pod, each.container, each.ref, "", comparison=each)
-    yield from _copiers(wanted, standings)
+    yield from _copiers(wanted, rollout_states)
     yield from _early_copiers(wanted)
 
 
@@ -167,9 +167,9 @@ def _can_copy_early(pod: AssessedPod, max_bytes: int) -> bool:
     return has_room and is_idle and not (pod.image_container_error or pod.record.stop_first)
 
 
-def _copiers(wanted: Wanted, standings: Standings) -> Iterator[AddImageContainer]:
+def _copiers(wanted: Wanted, rollout_states: RolloutStates) -> Iterator[AddImageContainer]:
     """Adds a container to each pod whose agent waits for a copy that none makes yet."""
-    for pod in standings.present:
+    for pod in rollout_states.present:
         progress = pod.upgrade_in(PodState.FETCHING)
         if progress is None or pod.image_container_error:
             continue
@@ -240,8 +240,8 @@ def _compare_all(
     able = _usable_pods(seen.pods)
     pods = [pod for pod in able if not _runs_own_image(pod, ref)] or able
     # A tag may have moved since an earlier upgrade to it.
-    occasion = f"{seen.generation} {seen.memory.attempt}"
-    found, others, why = _results(seen, pods, ref, asked, occasion)
+    retry_key = f"{seen.generation} {seen.memory.attempt}"
+    found, others, why = _results(seen, pods, ref, asked, retry_key)
     refused = ResolvedImage(ref=ref, image=ref, path=asked.path)
     # An image that cannot be pulled would stop a rolling update, too.
     if obstacle := next((each for each in why if each.id != CauseId.CANNOT_PULL), NO_CAUSE):
@@ -251,17 +251,17 @@ def _compare_all(
         what = f"{ref} and compares it with its own"
         waits = unavailable(ref, why[0].text) if why else pulling(seen, what)
         return replace(waits, comparisons=tuple(others))
-    widest = min(found, key=lambda each: len(each.brought.path))
+    widest = min(found, key=lambda each: len(each.copy_result.path))
     if not (name := name_with_digest(ref, widest.image)):
         return Resolved(image_check.no_digest(ref).written_to(refused))
-    brought = widest.brought
-    same = [e for e in found if (e.brought.path, e.image) == (brought.path, widest.image)]
+    copy_result = widest.copy_result
+    same = [e for e in found if (e.copy_result.path, e.image) == (copy_result.path, widest.image)]
     image = ResolvedImage(
         ref=ref,
         image=name,
-        path=brought.path,
-        replaces=brought.replaces,
-        differences=brought.differences,
+        path=copy_result.path,
+        replaces=copy_result.replaces,
+        differences=copy_result.differences,
         compared=sorted(each.first_image for each in same),
     )
     return Resolved(image)
@@ -301,15 +301,15 @@ def _runs_own_image(pod: PodObservation, ref: str) -> bool:
 
 
 def _results(
-    seen: Observation, pods: list[PodObservation], ref: str, asked: AppContainer, occasion: str
-) -> tuple[list[_Match], list[Comparison], list[Why]]:
+    seen: Observation, pods: list[PodObservation], ref: str, asked: AppContainer, retry_key: str
+) -> tuple[list[_Match], list[Comparison], list[Cause]]:
     """Compares each first image. Returns the matches, the comparisons without one, and why those
-    have failed that did. Another `occasion` gets new containers."""
-    matches, others, causes = list[_Match](), list[Comparison](), list[Why]()
+    have failed that did. Another `retry_key` gets new containers."""
+    matches, others, causes = list[_Match](), list[Comparison](), list[Cause]()
     able = _usable_pods(seen.pods) if pods else []
     for first_image in sorted({pod.first_image_key for pod in pods}):
         listing = _digest(first_image)
-        name = f"{COMPARER}{_digest(seen.uid, occasion, ref, asked, first_image)}"
+        name = f"{COMPARER}{_digest(seen.uid, retry_key, ref, asked, first_image)}"
         comparison = Comparison(name, ref, first_image, f"{LISTER}{listing}", listing, asked)
         # The container may be in a pod that does not need the result itself.
         chosen = next((pod for pod in able if pod.image_container(name)), None)
@@ -322,37 +322,39 @@ def _results(
     return matches, others, causes
 
 
-def _result(seen: Observation, comparison: Comparison, pod: PodObservation) -> _Match | Why:
+def _result(seen: Observation, comparison: Comparison, pod: PodObservation) -> _Match | Cause:
     """Returns NO_CAUSE until the comparison has ended."""
     listed = pod.image_container(comparison.lister) or ImageContainer("")
     compared = pod.image_container(comparison.container) or ImageContainer("")
     if compared.problem and not compared.finished_at:
-        return Why(CauseId.CANNOT_PULL, compared.problem)
+        return Cause(CauseId.CANNOT_PULL, compared.problem)
     if listed.abandoned or compared.abandoned:
-        return Why(CauseId.ABANDONED_CONTAINER, pod_checks.abandoned_container(seen.spec, pod))
+        return Cause(CauseId.ABANDONED_CONTAINER, pod_checks.abandoned_container(seen.spec, pod))
     has_moved = listed.finished_at and pod.image_digest not in ("", image_digest(listed.image))
     if listed.problem or has_moved:
         first = f"{pod.first_image}, the image that {pod.name} was created with"
         why = listed.problem or "the tag names another image now"
-        return Why(CauseId.CANNOT_COMPARE, f"cannot list {first}: {why}")
+        return Cause(CauseId.CANNOT_COMPARE, f"cannot list {first}: {why}")
     command = scope_image_command(seen.spec.workload_ref)
     advice = f"scope Image brings such a release hot: {command} -n {seen.namespace}"
     if compared.problem:
         why = f"{compared.problem} (compared with {pod.first_image})"
         has_no_twin = comparison.wanted.only_file  # mode Signal
-        return Why(CauseId.IMAGE_DIFFERS, why if has_no_twin else f"{why}; {advice}")
+        return Cause(CauseId.IMAGE_DIFFERS, why if has_no_twin else f"{why}; {advice}")
     if not (listed.finished_at and compared.finished_at):
         return NO_CAUSE
-    if (brought := decode_or(compared.message, CopyResult, None)) is None:
+    if (copy_result := decode_or(compared.message, CopyResult, None)) is None:
         # All containers of a pod share 12 KiB for their messages, and each upgrade adds some.
-        return Why(CauseId.CANNOT_COMPARE, f"{pod.name} has too many containers to report a result")
-    if comparison.wanted.prefers_file and brought.kind is CopyKind.FOLDER:
-        why = f"{SCOPE_FIELD} is not set, and a copy of {brought.path} could read the old files"
-        return Why(CauseId.SCOPE_MISSING, f"{why}; {SET_SCOPE}")
-    if brought.by_name and not all(map(_can_start_by_name, seen.pods)):
-        why = f"a script starts {brought.path}, and a pod stops first or has no listener"
-        return Why(CauseId.IMAGE_DIFFERS, f"{why}; {advice}")
-    return _Match(comparison.first_image, compared.image, brought)
+        return Cause(
+            CauseId.CANNOT_COMPARE, f"{pod.name} has too many containers to report a result"
+        )
+    if comparison.wanted.prefers_file and copy_result.kind is CopyKind.FOLDER:
+        why = f"{SCOPE_FIELD} is not set, and a copy of {copy_result.path} could read the old files"
+        return Cause(CauseId.SCOPE_MISSING, f"{why}; {SET_SCOPE}")
+    if copy_result.by_name and not all(map(_can_start_by_name, seen.pods)):
+        why = f"a script starts {copy_result.path}, and a pod stops first or has no listener"
+        return Cause(CauseId.IMAGE_DIFFERS, f"{why}; {advice}")
+    return _Match(comparison.first_image, compared.image, copy_result)
 
 
 def _can_start_by_name(pod: PodObservation) -> bool:

@@ -28,7 +28,7 @@ from hotupgrade_operator.release.model.image_source import (
 )
 from hotupgrade_operator.release.model.revisions import Target, from_history
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
-from hotupgrade_operator.release.pods.standing import Standing, Standings
+from hotupgrade_operator.release.pods.rollout_state import RolloutState, RolloutStates
 
 
 def init_runs_for(wanted: Wanted, pod: AssessedPod, target: Target) -> InitRuns | None:
@@ -57,12 +57,14 @@ def init_runs_for(wanted: Wanted, pod: AssessedPod, target: Target) -> InitRuns 
 
 
 def limit_to_first_pod(
-    wanted: Wanted, standings: Standings, commands: list[Action]
+    wanted: Wanted, rollout_states: RolloutStates, commands: list[Action]
 ) -> list[Action]:
     """Lets no second pod start the init containers until they have passed in one: a migration may
     not expect that. Those that wait for the stop follow the order of the stops."""
-    begun = standings.at(Standing.RUNNING, Standing.PROCESS_HELD)
-    if standings.has(Standing.DONE) or any(pod.state is not PodState.FETCHING for pod in begun):
+    begun = rollout_states.at(RolloutState.RUNNING, RolloutState.AWAITING_PROMOTION)
+    if rollout_states.has(RolloutState.DONE) or any(
+        pod.state is not PodState.FETCHING for pod in begun
+    ):
         return commands
     early, may_overlap = list[str](), wanted.delivery.may_overlap
     for each in (each for each in commands if isinstance(each, StartUpgrade)):
@@ -82,9 +84,9 @@ def with_app_image(wanted: Wanted, action: Action) -> Action:
     return replace(action, init_containers=tuple(wanted.delivery.reruns.names))
 
 
-def actions(wanted: Wanted, standings: Standings) -> Iterator[Action]:
+def actions(wanted: Wanted, rollout_states: RolloutStates) -> Iterator[Action]:
     if wanted.delivery.reruns.containers and wanted.seen.can_change_images:
-        for pod in (pod for pod in standings.present if pod.agent):
+        for pod in (pod for pod in rollout_states.present if pod.agent):
             yield from _add_containers(wanted, pod)
             yield from _change_images(wanted, pod)
 

@@ -29,16 +29,20 @@ from hotupgrade_api.stop_first import GapStatus, Permit, StopFirst
 from hotupgrade_operator.objects.kube.timestamps import is_before
 from hotupgrade_operator.release.delivery.checks.table import pod_obstacles
 from hotupgrade_operator.release.delivery.hot import whole_image
-from hotupgrade_operator.release.delivery.plan_so_far import PlanSoFar
+from hotupgrade_operator.release.delivery.partial_plan import PartialPlan
 from hotupgrade_operator.release.model.actions import ReportPeers, SetPermit
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.pods.budget import Budget
 from hotupgrade_operator.release.pods.health import is_briefly_unready
+from hotupgrade_operator.release.pods.rollout_state import (
+    RolloutState,
+    RolloutStates,
+    stable_target,
+)
 from hotupgrade_operator.release.pods.stability import starts_soon
-from hotupgrade_operator.release.pods.standing import Standing, Standings, stable_target
 
-NOT_BEGUN = (Standing.WAITING, Standing.OTHER, Standing.UNREACHABLE)
+NOT_BEGUN = (RolloutState.WAITING, RolloutState.OTHER, RolloutState.UNREACHABLE)
 BEFORE_START = (PodState.STAGED, PodState.STARTING, PodState.STOPPING, PodState.STOPPED)
 
 
@@ -48,10 +52,10 @@ def options(wanted: Wanted, pod: AssessedPod, target: Target) -> StopFirst | Non
     if pod.may_overlap:
         return None
     is_back = memory.going_back or target.revision == stable_target(memory, pod).revision
-    alone = wanted.delivery.goes_back and not (is_back or stop_together(wanted))
+    goes_back_by_itself = wanted.delivery.goes_back and not (is_back or stop_together(wanted))
     hook = pod.termination.command(wanted.spec.handoff)
     return StopFirst(
-        go_back=alone,
+        go_back=goes_back_by_itself,
         pre_stop=hook,
         stays_ready=not pod.has_readiness_gate,
         unready_seconds=pod.unready_seconds,
@@ -63,20 +67,20 @@ def stop_together(wanted: Wanted) -> bool:
     return not delivery.may_overlap and delivery.rules.recreates and len(wanted.pods) > 1
 
 
-def in_stop_order(wanted: Wanted, standings: Standings) -> Standings:
+def in_stop_order(wanted: Wanted, rollout_states: RolloutStates) -> RolloutStates:
     """A StatefulSet begins with its highest ordinal, other workloads with their unready pods."""
     if wanted.delivery.may_overlap:
-        return standings
+        return rollout_states
     turn = wanted.delivery.rules.replacement_order
-    return Standings(sorted(standings, key=lambda each: turn(each[0].name, each[0].ready)))
+    return RolloutStates(sorted(rollout_states, key=lambda each: turn(each[0].name, each[0].ready)))
 
 
-def permits(wanted: Wanted, so_far: PlanSoFar, wave: int) -> list[SetPermit]:
+def permits(wanted: Wanted, partial_plan: PartialPlan, wave: int) -> list[SetPermit]:
     """At most `wave` pods may stop at a time. With 0, only those go on that have begun."""
     if wanted.delivery.may_overlap:
         return []
     choose = _permits_together if stop_together(wanted) else _permits_one_by_one
-    chosen = choose(wanted, so_far, wave)
+    chosen = choose(wanted, partial_plan, wave)
     return [
         SetPermit(pod, pod.progress.id, pod.progress.revision, chosen[pod.name])
         for pod in wanted.pods
@@ -105,17 +109,19 @@ def gap_status(pods: Iterable[AssessedPod]) -> GapStatus:
     return GapStatus(longest_milliseconds=longest, pod=name, waited_clients=waited)
 
 
-def _permits_one_by_one(wanted: Wanted, so_far: PlanSoFar, wave: int) -> dict[str, Permit]:
+def _permits_one_by_one(wanted: Wanted, partial_plan: PartialPlan, wave: int) -> dict[str, Permit]:
     """Lets pods stop in their order while maxUnavailable and the wave have room. In a StatefulSet,
     a pod that cannot stop yet makes all later ones wait."""
     rules = wanted.delivery.rules
     budget = Budget.of(wanted.pods, rules.replicas, rules.unavailable)
     stopping = {p.name for p in wanted.pods if p.is_stopping_first and p.has_permit(Permit.STOP)}
-    obstacles = pod_obstacles(wanted, so_far.standings)
+    obstacles = pod_obstacles(wanted, partial_plan.rollout_states)
     chosen, later_pods_wait = dict[str, Permit](), False
-    for pod, standing in in_stop_order(wanted, so_far.standings):
-        if not _is_staged(wanted, so_far, pod):
-            is_late = standing in NOT_BEGUN or (pod.is_stopping_first and pod.name not in stopping)
+    for pod, rollout_state in in_stop_order(wanted, partial_plan.rollout_states):
+        if not _is_staged(wanted, partial_plan, pod):
+            is_late = rollout_state in NOT_BEGUN or (
+                pod.is_stopping_first and pod.name not in stopping
+            )
             if rules.is_ordered and is_late and pod.name not in obstacles:
                 later_pods_wait = True
             continue
@@ -134,12 +140,20 @@ def _permits_one_by_one(wanted: Wanted, so_far: PlanSoFar, wave: int) -> dict[st
     return chosen
 
 
-def _permits_together(wanted: Wanted, so_far: PlanSoFar, wave: int) -> dict[str, Permit]:
+def _permits_together(wanted: Wanted, partial_plan: PartialPlan, wave: int) -> dict[str, Permit]:
     """With Recreate, no process of the version starts while one of another version runs."""
-    staged = [pod for pod in so_far.standings.pods if _is_staged(wanted, so_far, pod)]
+    staged = [
+        pod for pod in partial_plan.rollout_states.pods if _is_staged(wanted, partial_plan, pod)
+    ]
     has_begun = any(pod.has_permit(Permit.STOP) for pod in staged)
-    others = so_far.standings.where(lambda pod: not _is_staged(wanted, so_far, pod))
-    late = [pod for pod, standing in others if _may_run_another_version(pod, standing, wanted.now)]
+    others = partial_plan.rollout_states.where(
+        lambda pod: not _is_staged(wanted, partial_plan, pod)
+    )
+    late = [
+        pod
+        for pod, rollout_state in others
+        if _may_run_another_version(pod, rollout_state, wanted.now)
+    ]
     if not has_begun and (late or not wave):
         return {}
     have_stopped = all(pod.state is PodState.STOPPED for pod in staged)
@@ -148,22 +162,28 @@ def _permits_together(wanted: Wanted, so_far: PlanSoFar, wave: int) -> dict[str,
     return {pod.name: permit for pod in staged if not pod.has_permit(permit)}
 
 
-def _may_run_another_version(pod: AssessedPod, standing: Standing, now: datetime) -> bool:
-    if standing is Standing.ABSENT:
+def _may_run_another_version(pod: AssessedPod, rollout_state: RolloutState, now: datetime) -> bool:
+    if rollout_state is RolloutState.ABSENT:
         return pod.runs or starts_soon(pod, now)
-    if standing is Standing.RUNNING:
+    if rollout_state is RolloutState.RUNNING:
         return not pod.started_after_stop
-    return standing in NOT_BEGUN or standing in (Standing.NOT_INJECTED, Standing.NOT_CAPABLE)
+    return rollout_state in NOT_BEGUN or rollout_state in (
+        RolloutState.NOT_INJECTED,
+        RolloutState.NOT_CAPABLE,
+    )
 
 
-def _is_staged(wanted: Wanted, so_far: PlanSoFar, pod: AssessedPod) -> bool:
+def _is_staged(wanted: Wanted, partial_plan: PartialPlan, pod: AssessedPod) -> bool:
     """Returns whether its agent may wait for a permit, in an upgrade that the plan does not end."""
     progress = pod.upgrade_in(*BEFORE_START)
-    if progress is None or pod.stop is None or pod.is_ending:
+    if progress is None or pod.stop is None or pod.is_shutting_down:
         return False
     if not (pod.has_permit(Permit.STOP) or whole_image.is_checked(wanted, pod)):
         return False
-    return progress.revision in (so_far.target.revision, stable_target(wanted.memory, pod).revision)
+    return progress.revision in (
+        partial_plan.target.revision,
+        stable_target(wanted.memory, pod).revision,
+    )
 
 
 def _may_stop_out_of_turn(wanted: Wanted, pod: AssessedPod) -> bool:

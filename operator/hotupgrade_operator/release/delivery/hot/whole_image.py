@@ -30,7 +30,7 @@ from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.twin_pod import ImageChange, TwinPod
 from hotupgrade_operator.release.delivery.hot import image_check
 from hotupgrade_operator.release.delivery.hot.image_check import Image, add_check, check_name
-from hotupgrade_operator.release.delivery.plan_so_far import PlanSoFar
+from hotupgrade_operator.release.delivery.partial_plan import PartialPlan
 from hotupgrade_operator.release.model.actions import (
     Action,
     ChangeImage,
@@ -46,26 +46,26 @@ from hotupgrade_operator.release.model.image_source import (
 from hotupgrade_operator.release.model.observation import PodObservation
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
-from hotupgrade_operator.release.pods.standing import stable_target
+from hotupgrade_operator.release.pods.rollout_state import stable_target
 
 MAX_CHECKS = 3  # before the return: an image that has passed once fails only by accident
 FIRST_CHANGE_SECONDS = 30.0  # the other pods wait no longer for the first one: its node may be gone
 STATUS_SECONDS = 10.0  # after a change, the container's status may be that of its earlier image
 
 
-def actions(wanted: Wanted, so_far: PlanSoFar) -> list[TwinAction]:
+def actions(wanted: Wanted, partial_plan: PartialPlan) -> list[TwinAction]:
     """Changes an image in each pod whose agent waits for one, and restores the twins at rest."""
-    pods = [(pod, pod.twin) for pod in so_far.standings.present if pod.twin]
+    pods = [(pod, pod.twin) for pod in partial_plan.rollout_states.present if pod.twin]
     found, free = list[TwinAction](), _allowed_twin_restarts([twin for _, twin in pods], wanted.now)
     for pod, twin in pods:
         if change := recovery_change(twin, pod.recovery, wanted.now):
             found.append(ChangeImage(pod, change))
-        planned = _upgrade_actions(wanted, so_far.target, pod, twin)
+        planned = _upgrade_actions(wanted, partial_plan.target, pod, twin)
         restarts = sum(isinstance(e, ChangeImage) and e.change.role is Role.TWIN for e in planned)
         if restarts <= free:
             found += planned
             free -= restarts
-    begins = {each.pod.name for each in so_far.actions if isinstance(each, StartUpgrade)}
+    begins = {each.pod.name for each in partial_plan.actions if isinstance(each, StartUpgrade)}
     idle = ((pod, twin) for pod, twin in pods if pod.name not in begins)
     return found + [each for pod, twin in idle for each in _reset_idle_twin(pod, twin, wanted.now)]
 

@@ -41,7 +41,7 @@ from hotupgrade_operator.release.model.actions import (
 )
 from hotupgrade_operator.release.model.causes import CauseId
 from hotupgrade_operator.release.model.condition import Reason
-from hotupgrade_operator.release.model.delivery import Cause
+from hotupgrade_operator.release.model.delivery import FallbackReason
 from hotupgrade_operator.release.model.observation import Observation, PodHealth
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.pods.budget import Budget
@@ -88,7 +88,7 @@ def find_replacement(wanted: Wanted) -> Fallback | None:
     pods, (pod, why) = [pod for pod, _ in allowed], allowed[0]
     what = REPLACES_MISREAD if wanted.memory.injection.misled else REPLACES
     what = REPLACES_IMAGE if wrong_image.problem(wanted, pod) else what
-    cause, message = Cause.NOT_INJECTED.value, f"{pod.name}: {why}"
+    cause, message = FallbackReason.NOT_INJECTED.value, f"{pod.name}: {why}"
     cause_id = CauseId.OUTDATED_POD if pod.injected else CauseId.NO_LAUNCHER
     later = Fallback(Replacement.BACKING_OFF, cause, message, what=what, cause_id=cause_id)
     if _is_too_early(wanted, pod):
@@ -287,16 +287,19 @@ def _what_is_missing(wanted: Wanted, pod: AssessedPod, is_alone: bool) -> str:
         return "an autoscaler misreads it" if pod.injected and "" < since <= pod.created else ""
     if not pod.injected:
         if not pod.refused:
-            return pod.lacks or "it was created while the operator's webhook did not respond"
+            return (
+                pod.missing_from_spec
+                or "it was created while the operator's webhook did not respond"
+            )
         config = wanted.images.find(pod.first_image)
         stays_unknown = pod.command_of_image and config and config.problem
-        return "" if stays_unknown and not wanted.spec.command else pod.lacks
+        return "" if stays_unknown and not wanted.spec.command else pod.missing_from_spec
     if wanted.scope is OciScope.IMAGE and pod.twin is None and not pod.no_twin:
         return missing_twin(pod)
     needs_gate = pod.twin is not None or not pod.probes_are_gated
     if is_alone and needs_gate and not pod.record.stop_first:
         return "it was not created to stop first"
-    return pod.lacks
+    return pod.missing_from_spec
 
 
 def _may_replace_any(wanted: Wanted) -> bool:
@@ -333,7 +336,7 @@ def _can_roll_all(wanted: Wanted, pods: Sequence[AssessedPod]) -> bool:
     holds for any workload if the replacement of a single pod was refused.
     """
     rules, has_sets = _own_rules(wanted), wanted.kind.has_replica_sets
-    is_all = has_sets and len(pods) == len(wanted.staying_pods)
+    is_all = has_sets and len(pods) == len(wanted.active_pods)
     if not (is_all or (wrong_image.pods(wanted) and (has_sets or _was_refused(wanted)))):
         return False
     if rules.recreates and rules.replicas > 1 and _deletable(wanted, pods):

@@ -26,21 +26,21 @@ from hotupgrade_operator.release.delivery.checks.image_process import token_for_
 from hotupgrade_operator.release.delivery.checks.table import pod_obstacles
 from hotupgrade_operator.release.model.actions import ReplaceUninjectedPods, StartRollingUpdate
 from hotupgrade_operator.release.model.app_command import replaced_path
-from hotupgrade_operator.release.model.causes import CauseId, Why
+from hotupgrade_operator.release.model.causes import Cause, CauseId
 from hotupgrade_operator.release.model.condition import Reason
-from hotupgrade_operator.release.model.delivery import Cause, Finding, Obstacle
+from hotupgrade_operator.release.model.delivery import FallbackReason, Finding, Obstacle
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.resolution import Resolved
 from hotupgrade_operator.release.model.revisions import STABLE, Target, entry
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
-from hotupgrade_operator.release.pods.standing import (
+from hotupgrade_operator.release.pods.rollout_state import (
     FINISHED,
     IN_FLIGHT,
     Attempt,
-    Standing,
-    Standings,
-    is_blocked_for_good,
+    RolloutState,
+    RolloutStates,
+    is_permanently_blocked,
     lacked_resources,
     stable_target,
 )
@@ -52,7 +52,7 @@ MAX_TRIES = 3
 PAUSES_SECONDS = (60.0, 600.0)
 RETRY_SECONDS = 10.0  # after the API server refused the annotation
 WITH_EDIT = Obstacle(
-    Cause.REQUIRES_RESTART,
+    FallbackReason.REQUIRES_RESTART,
     Finding("", "the pod template changes together with the version", id=CauseId.TEMPLATE_CHANGED),
 )
 
@@ -90,17 +90,17 @@ class Fallback:
         return f"{self.what}: {self.message}"
 
 
-def resolve(seen: Observation, spec: HotUpgradeSpec, source: OciSource, why: Why) -> Resolved:
+def resolve(seen: Observation, spec: HotUpgradeSpec, source: OciSource, why: Cause) -> Resolved:
     """Accepts an image that only new pods can get. Their nodes resolve its tag."""
     path = source.path or replaced_path(spec, seen.workload)
     return Resolved(why.written_to(ResolvedImage(ref=source.ref, image=source.ref, path=path)))
 
 
 def find_fallback(
-    wanted: Wanted, target: Target, standings: Standings, rollback: bool
+    wanted: Wanted, target: Target, rollout_states: RolloutStates, rollback: bool
 ) -> Fallback | None:
     """Returns None while hot upgrades go on, and when every pod is finished."""
-    workload, left = wanted.seen.workload, standings.without(*FINISHED)
+    workload, left = wanted.seen.workload, rollout_states.without(*FINISHED)
     if not left or not wanted.spec.strategy.may_roll:
         return None
     if rollback and wanted.release.holds_rollout:
@@ -108,7 +108,7 @@ def find_fallback(
     token = token_of(wanted.seen.uid, wanted.memory, target)
     rollout = current_rollout(workload, wanted.memory.rollout, token)
     rolled = workload.token == token or rollout.ended
-    if rolled and (workload.rolling or not left.without(Standing.BOOTED)):
+    if rolled and (workload.rolling or not left.without(RolloutState.BOOTED)):
         pod = min(left.pods, key=lambda pod: pod.ready)
         message = f"{len(left)} pods are not replaced or not ready yet; one is {pod.name}"
         return Fallback(Replacement.RUNNING, Reason.ROLLOUT_UNDER_WAY, message, token)
@@ -162,8 +162,8 @@ def after_moved_tag(wanted: Wanted) -> list[StartRollingUpdate]:
 
 def lacks_former_image(wanted: Wanted, pod: AssessedPod) -> bool:
     """Returns whether its container cannot restart, and a new pod would have another image."""
-    came_hot = wanted.release is Release.CAME_HOT
-    return came_hot and pod.lacks_image and pod.origin != wanted.followed_image
+    is_delivered_hot = wanted.release is Release.DELIVERED_HOT
+    return is_delivered_hot and pod.lacks_image and pod.origin != wanted.followed_image
 
 
 def current_rollout(workload: Workload, recorded: Rollout, token: str) -> Rollout:
@@ -186,7 +186,7 @@ def record_start(workload: Workload, recorded: Rollout, token: str, now: datetim
 
 
 def _remaining_obstacle(
-    wanted: Wanted, target: Target, left: Standings, rollback: bool
+    wanted: Wanted, target: Target, left: RolloutStates, rollback: bool
 ) -> Obstacle | None:
     """Says why the unfinished pods are replaced; None if they go hot, or new pods would not
     help."""
@@ -197,17 +197,19 @@ def _remaining_obstacle(
     if not rollback and any(pod.is_outgoing for pod in left.pods):
         return WITH_EDIT
     if wanted.delivery.obstacles:
-        left = Standings(
-            (p, Standing.WAITING if is_blocked_for_good(p, at) else at) for p, at in left
+        left = RolloutStates(
+            (p, RolloutState.WAITING if is_permanently_blocked(p, at) else at) for p, at in left
         )
     if _hot_upgrades_continue(wanted, left):
         return None
     targets = {pod.name: stable_target(memory, pod) if rollback else target for pod in left.pods}
     # These do not respond, but have the revision that a new pod would get.
-    silent = (pod for pod in left.at(Standing.UNREACHABLE) if not pod.node_is_lost)
-    have_it = {pod.name for pod in silent if pod.committed_revision == targets[pod.name].revision}
+    unresponsive = (pod for pod in left.at(RolloutState.UNREACHABLE) if not pod.node_is_lost)
+    have_it = {
+        pod.name for pod in unresponsive if pod.committed_revision == targets[pod.name].revision
+    }
     lacking = left.where(lambda pod: pod.name not in have_it or lacks_former_image(wanted, pod))
-    waiting = lacking.at(Standing.WAITING)
+    waiting = lacking.at(RolloutState.WAITING)
     short = {
         p.name: why for p in waiting if (why := _persistent_shortage(wanted, p, targets[p.name]))
     }
@@ -217,32 +219,34 @@ def _remaining_obstacle(
     reasons = [
         each for each in obstacles.values() if justifies_rolling_update(wanted, each, rollback)
     ]
-    return min(reasons, key=lambda obstacle: obstacle.lasting, default=None)
+    return min(reasons, key=lambda obstacle: obstacle.is_permanent, default=None)
 
 
-def _hot_upgrades_continue(wanted: Wanted, left: Standings) -> bool:
+def _hot_upgrades_continue(wanted: Wanted, left: RolloutStates) -> bool:
     """Finds the usual case without the obstacles of thousands of pods: an upgrade is under way, or
     no pod has failed and the first one can start."""
     if not wanted.delivery.may_overlap:  # a pod that only waits for its permit can be replaced
         return any(not pod.awaits_permit for pod in left.at(*IN_FLIGHT))
     if left.has(*IN_FLIGHT):
         return True
-    pod, standing = left[0]
-    may_start = standing is Standing.WAITING and not left.has(Standing.FAILED)
-    return may_start and not (lacked_resources(pod) or pod_obstacles(wanted, Standings(left[:1])))
+    pod, rollout_state = left[0]
+    may_start = rollout_state is RolloutState.WAITING and not left.has(RolloutState.FAILED)
+    return may_start and not (
+        lacked_resources(pod) or pod_obstacles(wanted, RolloutStates(left[:1]))
+    )
 
 
 def _fallback_for_obstacle(
     obstacle: Obstacle, wanted: Wanted, rollout: Rollout, rolled: bool, pod: str
 ) -> Fallback:
-    reason, message = obstacle.cause.value, obstacle.message
+    reason, message = obstacle.reason.value, obstacle.message
     workload, ref, why = wanted.seen.workload, wanted.spec.workload_ref, ""
     state = (
         Replacement.BACKING_OFF
         if is_backing_off(workload, rollout, wanted.now)
         else Replacement.DUE
     )
-    if obstacle.lasting:
+    if obstacle.is_permanent:
         state = Replacement.FAILED if rolled else Replacement.IMPOSSIBLE
         why = f"a new pod would have the same problem: {message}"
     elif rolled:
@@ -263,15 +267,15 @@ def _persistent_shortage(wanted: Wanted, pod: AssessedPod, target: Target) -> Ob
     if not failed or Attempt(wanted, target).tries_of(pod) < MAX_TRIES:
         return None
     finding = Finding("", f"{pod.name}: {failed.message}", id=CauseId.RESOURCE_SHORTAGE)
-    return Obstacle(Cause.RESOURCE_SHORTAGE, finding)
+    return Obstacle(FallbackReason.RESOURCE_SHORTAGE, finding)
 
 
 def justifies_rolling_update(wanted: Wanted, obstacle: Obstacle, rollback: bool = False) -> bool:
     """Returns whether the obstacle is a reason for a rolling update now."""
-    if rollback and obstacle.cause is Cause.NOT_INJECTED:
+    if rollback and obstacle.reason is FallbackReason.NOT_INJECTED:
         return False  # the pod never had the rejected revision
     has_lasted = seconds_since(wanted.memory.progressed_at, wanted.now) >= MEMORY_TIMEOUT_SECONDS
-    return has_lasted or not obstacle.may_pass
+    return has_lasted or not obstacle.may_be_temporary
 
 
 def is_backing_off(workload: Workload, rollout: Rollout, now: datetime) -> bool:

@@ -18,23 +18,23 @@ from hotupgrade_operator.release.model.delivery import Obstacle
 from hotupgrade_operator.release.model.revisions import STABLE, Target
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.pods.budget import Budget
-from hotupgrade_operator.release.pods.standing import Standing, Standings
+from hotupgrade_operator.release.pods.rollout_state import RolloutState, RolloutStates
 
 
-def applies(wanted: Wanted, target: Target, standings: Standings) -> bool:
+def applies(wanted: Wanted, target: Target, rollout_states: RolloutStates) -> bool:
     """Steps replace pods if none can get the image hot. Once they have begun, that stays so."""
     if not (wanted.is_image_of_hold(target) and wanted.delivery.can_roll_in_steps):
         return False
     if wanted.memory.going_back or target.revision == wanted.memory.stable_revision:
         return False
-    return wanted.seen.workload.hold.replaced > 0 or bool(obstacles(wanted, standings))
+    return wanted.seen.workload.hold.replaced > 0 or bool(obstacles(wanted, rollout_states))
 
 
-def obstacles(wanted: Wanted, standings: Standings) -> list[Obstacle]:
+def obstacles(wanted: Wanted, rollout_states: RolloutStates) -> list[Obstacle]:
     """Returns each old pod's obstacle, unless one has none that a new pod would remove."""
     new = {pod.name for pod in _pods_with_image(wanted, wanted.image_of_hold)}
-    old = standings.without(Standing.ABSENT).where(lambda pod: pod.name not in new)
-    found = [each for each in pod_obstacles(wanted, old).values() if not each.lasting]
+    old = rollout_states.without(RolloutState.ABSENT).where(lambda pod: pod.name not in new)
+    found = [each for each in pod_obstacles(wanted, old).values() if not each.is_permanent]
     return found if len(found) == len(old) else []
 
 
@@ -69,11 +69,13 @@ def pods_to_roll_back(wanted: Wanted, target: Target) -> set[str]:
     return set() if found and wanted.delivery.keeps_data else found
 
 
-def pods_without_launcher(wanted: Wanted, standings: Standings) -> list[AssessedPod]:
+def pods_without_launcher(wanted: Wanted, rollout_states: RolloutStates) -> list[AssessedPod]:
     """Returns the new pods that have missed the webhook. Each takes a place of the step, and no
     other pod gets that. Its successor might miss the webhook again, so the operator keeps it."""
     return [
-        pod for pod in standings.at(Standing.NOT_INJECTED) if pod.origin == wanted.image_of_hold
+        pod
+        for pod in rollout_states.at(RolloutState.NOT_INJECTED)
+        if pod.origin == wanted.image_of_hold
     ]
 
 
@@ -82,19 +84,19 @@ def needs_launcher(wanted: Wanted) -> bool:
     return has_metrics(wanted.spec.analysis) or wanted.spec.traffic_routing is not None
 
 
-def find_fallback(wanted: Wanted, target: Target, standings: Standings) -> Fallback | None:
+def find_fallback(wanted: Wanted, target: Target, rollout_states: RolloutStates) -> Fallback | None:
     """Returns None if no pod is replaced while the rollout is held."""
     reason, message, cause_id = str(Reason.ROLLOUT_UNDER_WAY), "step by step", ""
     if back := pods_to_roll_back(wanted, target):
         message = f"{len(back)} go back to the last good image"
         if not wanted.delivery.rules.unavailable and (kept := _in_good_replica_set(wanted, back)):
             message += f"; maxUnavailable lets no pod stop, so {min(kept)} stays: delete it"
-    elif not applies(wanted, target, standings):
+    elif not applies(wanted, target, rollout_states):
         return None
-    elif needs_launcher(wanted) and (missed := pods_without_launcher(wanted, standings)):
+    elif needs_launcher(wanted) and (missed := pods_without_launcher(wanted, rollout_states)):
         message = f"{missed[0].name} has no launcher, so the steps wait until you delete it"
-    elif found := obstacles(wanted, standings):
-        reason, message, cause_id = found[0].cause.value, found[0].message, found[0].finding.id
+    elif found := obstacles(wanted, rollout_states):
+        reason, message, cause_id = found[0].reason.value, found[0].message, found[0].finding.id
     return Fallback(Replacement.IN_STEPS, reason, message, cause_id=cause_id)
 
 
@@ -104,7 +106,7 @@ def actions(wanted: Wanted, target: Target) -> list[ReplacePods]:
     new = _pods_with_image(wanted, target.image) if target.image == wanted.image_of_hold else []
     needs_deletion = bool(back) and back == _in_good_replica_set(wanted, back)
     if wanted.kind.has_replica_sets and not needs_deletion:
-        present = len(wanted.staying_pods)
+        present = len(wanted.active_pods)
         is_scaled = len(new) == hold.replaced and present == wanted.delivery.rules.replicas
         return [] if is_scaled and not back else [ReplacePods()]
     rules, pods = wanted.delivery.rules, _next_pods(wanted, {pod.name for pod in new}, back)
@@ -123,14 +125,14 @@ def _in_good_replica_set(wanted: Wanted, names: set[str]) -> set[str]:
 
 def _pods_with_image(wanted: Wanted, image: str) -> list[AssessedPod]:
     """Returns the pods that were created with the image, and run its own program."""
-    created = (pod for pod in wanted.staying_pods if pod.origin == image)
+    created = (pod for pod in wanted.active_pods if pod.origin == image)
     return [pod for pod in created if program_of(pod.committed_revision) == IMAGE_REVISION]
 
 
 def _next_pods(wanted: Wanted, new: set[str], back: set[str]) -> list[AssessedPod]:
     """Chooses the pods to delete, those of a StatefulSet from its highest ordinal."""
     count, rules = wanted.seen.workload.hold.replaced, wanted.delivery.rules
-    pods = sorted(wanted.staying_pods, key=lambda pod: rules.replacement_order(pod.name, pod.ready))
+    pods = sorted(wanted.active_pods, key=lambda pod: rules.replacement_order(pod.name, pod.ready))
     missing = max(0, rules.replicas - len(pods))
     if back:
         return sorted((pod for pod in pods if pod.name in back), key=lambda pod: pod.ready)

@@ -12,9 +12,9 @@ from hotupgrade_api.agent_messages import BESIDE_OLD_PROCESS, FailureReason, Pro
 from hotupgrade_api.analysis_status import NO_SECOND_TRY, SecondTry
 from hotupgrade_operator.objects.kube.timestamps import format_time, is_before, seconds_since
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
-from hotupgrade_operator.release.pods.standing import (
+from hotupgrade_operator.release.pods.rollout_state import (
     IN_FLIGHT,
-    Standings,
+    RolloutStates,
     failed_hand_over,
     killed_for_memory,
 )
@@ -43,7 +43,7 @@ def with_second_try(wanted: Wanted) -> Wanted:
     version = wanted.app.image if wanted.follows_workload else revision
     if memory.has_open_release and memory.second_try.version == version != "":
         return wanted
-    failures = filter(None, map(failed_beside_old_process, wanted.staying_pods))
+    failures = filter(None, map(failed_beside_old_process, wanted.active_pods))
     rolls = wanted.is_under_way and wanted.spec.strategy.may_roll and wanted.delivery.may_overlap
     if rolls and any(each.revision == revision for each in failures):
         begun = SecondTry(version=version, since=format_time(wanted.now))
@@ -55,7 +55,7 @@ def with_second_try(wanted: Wanted) -> Wanted:
 def failure(wanted: Wanted) -> tuple[FailureReason, str] | None:
     """Returns a reason and a message if the version has failed in a new pod too."""
     tried, window = wanted.memory.second_try, wanted.memory.window_started_at
-    new = (pod for pod in wanted.staying_pods if tried.since <= pod.created)
+    new = (pod for pod in wanted.active_pods if tried.since <= pod.created)
     for pod in (each for each in new if tried.version in (each.origin, each.boot_revision)):
         again = "it had failed beside the old process before"
         if pod.restarts and pod.was_oom_killed:
@@ -68,11 +68,11 @@ def failure(wanted: Wanted) -> tuple[FailureReason, str] | None:
     return None
 
 
-def with_window(wanted: Wanted, standings: Standings, *, has_version: bool) -> Wanted:
+def with_window(wanted: Wanted, rollout_states: RolloutStates, *, has_version: bool) -> Wanted:
     """Starts the window when the pods have the version. Until it is over, the verdict is open,
     except while other pods go hot: those must be promoted before the rolling update begins."""
     memory, tried = wanted.memory, wanted.memory.second_try
-    if not standings or standings.has(*IN_FLIGHT):
+    if not rollout_states or rollout_states.has(*IN_FLIGHT):
         return wanted
     if not (tried.has_window and memory.window_started_at):
         if has_version:

@@ -13,7 +13,7 @@ from hotupgrade_operator.release.delivery.hot import (
     stop_first,
     whole_image,
 )
-from hotupgrade_operator.release.delivery.plan_so_far import PlanSoFar
+from hotupgrade_operator.release.delivery.partial_plan import PartialPlan
 from hotupgrade_operator.release.delivery.replace import (
     missed_injection,
     own_rollout,
@@ -24,7 +24,7 @@ from hotupgrade_operator.release.model.actions import Action, SetPermit, StartRo
 from hotupgrade_operator.release.model.features import DesiredTraffic
 from hotupgrade_operator.release.model.revisions import Target, stable
 from hotupgrade_operator.release.model.wanted import Wanted
-from hotupgrade_operator.release.pods.standing import Standings, find_standings
+from hotupgrade_operator.release.pods.rollout_state import RolloutStates, find_rollout_states
 from hotupgrade_operator.release.rollout.actions import (
     end_of_hold,
     pod_commands,
@@ -46,19 +46,19 @@ from hotupgrade_operator.release.wanted import injection
 def list_actions(
     wanted: Wanted, decision: Decision, traffic: DesiredTraffic | None
 ) -> tuple[Action, ...]:
-    goal, target, standings = decision.goal, decision.target, decision.standings
+    goal, target, rollout_states = decision.goal, decision.target, decision.rollout_states
     # 1. Agents learn their owner, and end upgrades to another revision.
-    actions = pod_commands.connect(wanted.seen, standings)
+    actions = pod_commands.connect(wanted.seen, rollout_states)
     actions += pod_commands.stop_other_upgrades(wanted, decision)
     # 2. The workload replaces pods.
     actions += _rolling_update(wanted, decision)
     actions += missed_injection.attachments(wanted)
     # 3. Pods are upgraded hot or rolled back, as far as the route is ready for that.
     if goal is Goal.UPGRADE and not decision.in_steps:
-        actions += _upgrade(wanted, target, standings)
+        actions += _upgrade(wanted, target, rollout_states)
     elif goal is Goal.ROLL_BACK:
-        commands = pod_commands.with_readers(pod_commands.roll_back(wanted, standings))
-        actions += surge.limit_surge(wanted, standings, commands)
+        commands = pod_commands.with_readers(pod_commands.roll_back(wanted, rollout_states))
+        actions += surge.limit_surge(wanted, rollout_states, commands)
     actions += pod_commands.permits(wanted, decision)
     actions += stop_first.peer_reports(wanted)
     actions, leaving = tracks.withhold(wanted, traffic, actions)
@@ -71,15 +71,15 @@ def list_actions(
         actions += rolling_in_steps.actions(wanted, target)
     # 5. Pods get the containers, files and labels that their upgrades need.
     actions += image_check.actions(wanted)
-    actions += image_copy.actions(wanted, standings)
-    actions += whole_image.actions(wanted, PlanSoFar(target, standings, (*actions,)))
-    actions += init_runs.actions(wanted, standings)
-    actions += pod_commands.restore_resources(wanted, actions, standings)
+    actions += image_copy.actions(wanted, rollout_states)
+    actions += whole_image.actions(wanted, PartialPlan(target, rollout_states, (*actions,)))
+    actions += init_runs.actions(wanted, rollout_states)
+    actions += pod_commands.restore_resources(wanted, actions, rollout_states)
     actions += injection.stuck_pod_deletions(wanted)
     actions += source_actions.for_pods(wanted, goal)
-    actions += tracks.publish_revisions(wanted, standings, traffic, leaving)
+    actions += tracks.publish_revisions(wanted, rollout_states, traffic, leaving)
     if not wanted.delivery.may_overlap or wanted.seen.workload.hold.touched.revision:
-        return _for_stop_first(wanted, goal, PlanSoFar(target, standings, (*actions,)))
+        return _for_stop_first(wanted, goal, PartialPlan(target, rollout_states, (*actions,)))
     return tuple(actions)
 
 
@@ -93,28 +93,30 @@ def _rolling_update(wanted: Wanted, decision: Decision) -> Sequence[Action]:
     return [fallback.single or StartRollingUpdate(fallback.token)] if is_due else []
 
 
-def _upgrade(wanted: Wanted, target: Target, standings: Standings) -> list[Action]:
+def _upgrade(wanted: Wanted, target: Target, rollout_states: RolloutStates) -> list[Action]:
     """Pods with a third revision go back to the stable one first: no route selects them."""
-    if tracks.has_third_revision(wanted, target, standings):
+    if tracks.has_third_revision(wanted, target, rollout_states):
         before = stable(wanted.memory)
-        commands = pod_commands.upgrade(wanted, before, find_standings(wanted, before))
+        commands = pod_commands.upgrade(wanted, before, find_rollout_states(wanted, before))
     else:
-        commands = pod_commands.upgrade(wanted, target, standings)
-    commands = pod_commands.with_readers(init_runs.limit_to_first_pod(wanted, standings, commands))
+        commands = pod_commands.upgrade(wanted, target, rollout_states)
+    commands = pod_commands.with_readers(
+        init_runs.limit_to_first_pod(wanted, rollout_states, commands)
+    )
     commands = image_copy.with_copiers(wanted, target, commands)
     commands = [
         action for each in commands for action in whole_image.order_after_check(wanted, each)
     ]
-    weight = current_share(wanted, target, standings).weight if commands else 100
-    return starts.pace_starts(wanted, surge.limit_surge(wanted, standings, commands, weight))
+    weight = current_share(wanted, target, rollout_states).weight if commands else 100
+    return starts.pace_starts(wanted, surge.limit_surge(wanted, rollout_states, commands, weight))
 
 
 def _replaced_pods(wanted: Wanted, decision: Decision, traffic: DesiredTraffic | None) -> int:
     """Returns how many pods are to be created with the image of the hold."""
-    before, standings = wanted.seen.workload.hold.replaced, decision.standings
+    before, rollout_states = wanted.seen.workload.hold.replaced, decision.rollout_states
     if decision.goal in (Goal.WAIT, Goal.KEEP):
         return before
-    share = current_share(wanted, decision.target, standings) if decision.in_steps else None
+    share = current_share(wanted, decision.target, rollout_states) if decision.in_steps else None
     if (
         share is None
         or not share.replicas
@@ -125,15 +127,15 @@ def _replaced_pods(wanted: Wanted, decision: Decision, traffic: DesiredTraffic |
         return before
     if wanted.seen.workload.replicas is None and before > share.pods:
         return before  # the pods of a DaemonSet were counted, and some are being replaced
-    found = rolling_in_steps.obstacles(wanted, standings)
+    found = rolling_in_steps.obstacles(wanted, rollout_states)
     is_due = any(rolling.justifies_rolling_update(wanted, each) for each in found)
     return share.pods if before or is_due else 0
 
 
-def _for_stop_first(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> tuple[Action, ...]:
+def _for_stop_first(wanted: Wanted, goal: Goal, partial_plan: PartialPlan) -> tuple[Action, ...]:
     """Failed pods are deleted before the hold ends, and after the version is stored."""
-    rolls = so_far.rolls
+    rolls = partial_plan.starts_rolling_update
     failed = failed_start.replacements(wanted, goes_back=goal is Goal.ROLL_BACK, rolls=rolls)
     # No pod stops for a hot upgrade if the workload replaces it anyway.
-    kept = (each for each in so_far.actions if not (rolls and isinstance(each, SetPermit)))
+    kept = (each for each in partial_plan.actions if not (rolls and isinstance(each, SetPermit)))
     return *failed, *(init_runs.with_app_image(wanted, each) for each in kept)

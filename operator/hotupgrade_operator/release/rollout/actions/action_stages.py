@@ -74,7 +74,7 @@ def sort_into_stages(wanted: Wanted, actions: Sequence[Action]) -> ActionStages:
     """Keeps the order within each stage. Decides again which short-lived pods are needed, because
     that depends on the other actions."""
     pod_actions = [
-        replace(a, beside=needs_check_pod(wanted.seen, a)) if isinstance(a, CheckImage) else a
+        replace(a, in_own_pod=needs_check_pod(wanted.seen, a)) if isinstance(a, CheckImage) else a
         for a in actions
         if isinstance(a, PodAction) and not isinstance(a, PublishRevision)
     ]

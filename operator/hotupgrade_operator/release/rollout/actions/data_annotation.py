@@ -36,7 +36,7 @@ def actions(
     if record == seen.workload.data_version or would_lose or not named_version.can_record(wanted):
         return []
     guards = wanted.delivery.keeps_data
-    return [StoreVersion((), goes_back=False, of_hold=False, named=record, guards_data=guards)]
+    return [StoreVersion((), goes_back=False, in_hold=False, named=record, guards_data=guards)]
 
 
 def _unproven_version(

@@ -18,14 +18,14 @@ from hotupgrade_operator.release.delivery.checks.table import is_gated
 from hotupgrade_operator.release.delivery.hot.image_copy import PULL_SECONDS
 from hotupgrade_operator.release.delivery.replace import rolling_in_steps, wrong_image
 from hotupgrade_operator.release.model.actions import ReleaseWorkload, ReportHold
-from hotupgrade_operator.release.model.causes import NO_CAUSE, CauseId, Why
+from hotupgrade_operator.release.model.causes import NO_CAUSE, Cause, CauseId
 from hotupgrade_operator.release.model.condition import DELIBERATE_REJECTIONS
 from hotupgrade_operator.release.model.image_source import follows_workload
 from hotupgrade_operator.release.model.resolution import Invalid, PullingForRollout, Unavailable
 from hotupgrade_operator.release.model.revisions import entry, last_rejected
 from hotupgrade_operator.release.model.wanted import Release, Wanted
+from hotupgrade_operator.release.pods.rollout_state import RolloutState
 from hotupgrade_operator.release.pods.stability import starts_soon
-from hotupgrade_operator.release.pods.standing import Standing
 from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, Decision, Goal
 from hotupgrade_operator.release.rollout.pace import steps
 from hotupgrade_operator.release.rollout.rejection import is_overdue
@@ -46,7 +46,7 @@ def actions(
     after = next_state(hold.state, event)
     if event is HoldEvent.FALL_BACK:
         restored = wrong_image.restored_in_hold(wanted)
-        return [ReleaseWorkload(upgraded=False, why=rollout.fallback_cause(), outdated=restored)]
+        return [ReleaseWorkload(upgraded=False, cause=rollout.fallback_cause(), outdated=restored)]
     if after is HoldState.FREE:
         return [ReleaseWorkload(upgraded=event is HoldEvent.DELIVERED)]
     goes_back = after is HoldState.FAILED and decision.goal is Goal.ROLL_BACK
@@ -102,7 +102,7 @@ class _HeldRollout:
         wanted, goal = self.wanted, self.decision.goal
         if goal is Goal.WAIT:
             return HoldEvent.PAUSE
-        if not wanted.is_accepted or is_overdue(wanted, self.decision.standings):
+        if not wanted.is_accepted or is_overdue(wanted, self.decision.rollout_states):
             return HoldEvent.STUCK
         is_paused = goal is Goal.UPGRADE and wanted.is_under_way and steps.step_waits(wanted)
         return HoldEvent.PAUSE if is_paused else HoldEvent.PROGRESS
@@ -144,9 +144,9 @@ class _HeldRollout:
         wanted, decision = self.wanted, self.decision
         if decision.goal is not Goal.UPGRADE or wanted.step or wanted.memory.touched.revision:
             return False
-        if not wanted.pods or decision.standings.present or self.awaits_command:
+        if not wanted.pods or decision.rollout_states.present or self.awaits_command:
             return False
-        old = (pod for pod in wanted.staying_pods if pod.origin != wanted.image_of_hold)
+        old = (pod for pod in wanted.active_pods if pod.origin != wanted.image_of_hold)
         return sum(pod.keeps_crashing and not pod.runs for pod in old) == len(wanted.pods)
 
     def cannot_be_pulled(self) -> bool:
@@ -185,10 +185,10 @@ class _HeldRollout:
         if wanted.seen.workload.replicas == 0:
             return False
         has_started = wanted.memory.touched.revision and wanted.follows_workload
-        are_down = all(pod.keeps_crashing or not pod.runs for pod in wanted.staying_pods)
+        are_down = all(pod.keeps_crashing or not pod.runs for pod in wanted.active_pods)
         if has_started and are_down and not hold.is_edited:
             return True
-        if self.decision.standings.present or self.is_edited or not wanted.followed_image:
+        if self.decision.rollout_states.present or self.is_edited or not wanted.followed_image:
             return False
         has_begun = hold.replaced > 0 or hold.state.is_in_progress
         starting = (pod for pod in wanted.live_pods if pod.may_become_ready)
@@ -204,7 +204,7 @@ class _HeldRollout:
     def rolls_without_check(self) -> bool:
         """No running pod will check the image: two processes must not overlap, no pod runs, or none
         has a launcher that responds. The image may be the fix for that."""
-        wanted, started = self.wanted, self.decision.standings.present
+        wanted, started = self.wanted, self.decision.rollout_states.present
         if not wanted.is_pulling or self.awaits_command:
             return False
         if isinstance(wanted.resolution, PullingForRollout) or not started:
@@ -215,8 +215,12 @@ class _HeldRollout:
 
     def is_not_delivered(self) -> bool:
         """Some pod lacks the template's image or settings, or those are not stable yet."""
-        wanted, target, standings = self.wanted, self.decision.target, self.decision.standings
-        are_done = 0 < standings.number(Standing.DONE) == len(standings.present)
+        wanted, target, rollout_states = (
+            self.wanted,
+            self.decision.target,
+            self.decision.rollout_states,
+        )
+        are_done = 0 < rollout_states.number(RolloutState.DONE) == len(rollout_states.present)
         is_stable = target.revision == wanted.memory.stable_revision
         if not (are_done and is_stable) or wanted.is_pulling or wanted.images.open:
             return True
@@ -241,7 +245,7 @@ class _HeldRollout:
         starting = (p for p in wanted.pods if starts_soon(p, wanted.now) and not p.terminating)
         return any(pod.origin != wanted.image_of_hold or pod.restart < restart for pod in starting)
 
-    def fallback_cause(self) -> Why:
+    def fallback_cause(self) -> Cause:
         """Says what has ended the hold, because nothing shows that afterwards. It is empty if the
         status already has an obstacle."""
         wanted, found = self.wanted, self.wanted.resolution
@@ -252,19 +256,22 @@ class _HeldRollout:
                 CauseId.EDIT_DURING_HALT if self.edit_may_fix_halt() else CauseId.TEMPLATE_CHANGED
             )
             edit = wanted.seen.edit.text or "spec.template has changed in more than the image"
-            return Why(cause, edit)
+            return Cause(cause, edit)
         if isinstance(found, Unavailable) and self.cannot_be_pulled():
-            return Why(CauseId.CANNOT_PULL, found.message)
-        if not (started := self.decision.standings.present):
-            return Why(CauseId.NO_RUNNING_POD, "no pod ran its app, so none could be upgraded")
+            return Cause(CauseId.CANNOT_PULL, found.message)
+        if not (started := self.decision.rollout_states.present):
+            return Cause(CauseId.NO_RUNNING_POD, "no pod ran its app, so none could be upgraded")
         if not wanted.follows_workload:
             text = found.message if isinstance(found, Invalid) else "spec.artifact follows no image"
-            return Why(CauseId.IMAGE_NOT_FOLLOWED, text)
+            return Cause(CauseId.IMAGE_NOT_FOLLOWED, text)
         if wanted.is_pulling and not any(pod.responds for pod in started):
-            if silent := next((pod for pod in started if pod.injected), None):
-                return Why(CauseId.NO_RESPONSE, f"{silent.name} does not respond: {silent.reason}")
-            return Why(CauseId.NO_LAUNCHER, f"{started[0].name} has no launcher")
-        return Why(CauseId.COMMAND_CHANGED, self.changes_process())
+            if unresponsive := next((pod for pod in started if pod.injected), None):
+                return Cause(
+                    CauseId.NO_RESPONSE,
+                    f"{unresponsive.name} does not respond: {unresponsive.reason}",
+                )
+            return Cause(CauseId.NO_LAUNCHER, f"{started[0].name} has no launcher")
+        return Cause(CauseId.COMMAND_CHANGED, self.changes_process())
 
     @property
     def is_edited(self) -> bool:

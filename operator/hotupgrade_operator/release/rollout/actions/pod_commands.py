@@ -20,7 +20,7 @@ from hotupgrade_operator.release.delivery.checks.image_process import awaits_sto
 from hotupgrade_operator.release.delivery.checks.table import pod_obstacles
 from hotupgrade_operator.release.delivery.data import data_versions
 from hotupgrade_operator.release.delivery.hot import stop_first, whole_image
-from hotupgrade_operator.release.delivery.plan_so_far import PlanSoFar
+from hotupgrade_operator.release.delivery.partial_plan import PartialPlan
 from hotupgrade_operator.release.model.actions import (
     Action,
     AddImageContainer,
@@ -35,36 +35,41 @@ from hotupgrade_operator.release.model.actions import (
     StartUpgrade,
 )
 from hotupgrade_operator.release.model.condition import Reason
-from hotupgrade_operator.release.model.delivery import Cause, Obstacles
+from hotupgrade_operator.release.model.delivery import FallbackReason, Obstacles
 from hotupgrade_operator.release.model.observation import BEFORE_TRAFFIC, Observation
 from hotupgrade_operator.release.model.revisions import STABLE, Target, entry
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
 from hotupgrade_operator.release.pods import room
-from hotupgrade_operator.release.pods.second_process import has_two_processes
-from hotupgrade_operator.release.pods.standing import (
+from hotupgrade_operator.release.pods.rollout_state import (
     Attempt,
-    Standing,
-    Standings,
+    RolloutState,
+    RolloutStates,
     must_stop_first,
     stable_target,
     uses_own_program,
 )
+from hotupgrade_operator.release.pods.second_process import has_two_processes
 from hotupgrade_operator.release.rollout.decision import MOVES_PODS, Decision, Goal
 from hotupgrade_operator.release.rollout.pace import step_share, steps, surge, traffic
 
-BUSY = (Standing.RUNNING, Standing.OTHER)
+BUSY = (RolloutState.RUNNING, RolloutState.OTHER)
 # An obstacle with such a cause may show only after a pod has got the image hot.
-FOUND_LATE = (Cause.REQUIRES_RESTART, Cause.NOT_CAPABLE)
+LATE_OBSTACLES = (FallbackReason.REQUIRES_RESTART, FallbackReason.NOT_CAPABLE)
 # These pods run the revision, or are on their way to it.
-STARTED = (Standing.RUNNING, Standing.PROCESS_HELD, Standing.BOOTED, Standing.DONE)
+STARTED = (
+    RolloutState.RUNNING,
+    RolloutState.AWAITING_PROMOTION,
+    RolloutState.BOOTED,
+    RolloutState.DONE,
+)
 FIRST_PAUSE_SECONDS, MAX_PAUSE_SECONDS = 10.0, 300.0
-STARTABLE = (Standing.WAITING, Standing.FAILED)
+STARTABLE = (RolloutState.WAITING, RolloutState.FAILED)
 
 
-def connect(seen: Observation, standings: Standings) -> list[Action]:
+def connect(seen: Observation, rollout_states: RolloutStates) -> list[Action]:
     """These commands must come before others, because an agent obeys only its owner."""
     actions: list[Action] = []
-    for pod in standings.present:
+    for pod in rollout_states.present:
         if pod.agent and pod.agent.hot_upgrade_uid != seen.uid:
             actions.append(Adopt(pod))
         if pod.agent and seen.trust not in ("", pod.agent.trust):
@@ -72,7 +77,7 @@ def connect(seen: Observation, standings: Standings) -> list[Action]:
     return actions
 
 
-def upgrade(wanted: Wanted, target: Target, standings: Standings) -> list[Action]:
+def upgrade(wanted: Wanted, target: Target, rollout_states: RolloutStates) -> list[Action]:
     """Upgrades as many pods as the step asks for.
 
     maxConcurrent limits how many pods start at a time, or with earlyStart how many switch. Going
@@ -80,58 +85,62 @@ def upgrade(wanted: Wanted, target: Target, standings: Standings) -> list[Action
     the others could not continue without it. For the same reason, a pod that is down comes first,
     and may use the slot of a pod that only waits for its permit.
     """
-    share = step_share.current_share(wanted, target, standings)
-    holds = step_share.is_stepwise(wanted, target, standings)
-    promotes = steps.window_is_over(wanted) or not holds
-    obstacles = pod_obstacles(wanted, standings)
-    free, reserved = _free_slots(wanted, share, standings, obstacles), 0
-    dark = [pod for pod in standings.at(Standing.RUNNING) if pod.state is PodState.HOLDING]
-    wave = dark if promotes else steps.next_wave(wanted, standings, dark)
+    share = step_share.current_share(wanted, target, rollout_states)
+    is_stepwise = step_share.is_stepwise(wanted, target, rollout_states)
+    promotes = steps.window_is_over(wanted) or not is_stepwise
+    obstacles = pod_obstacles(wanted, rollout_states)
+    free, reserved = _free_slots(wanted, share, rollout_states, obstacles), 0
+    awaiting_wave = [
+        pod for pod in rollout_states.at(RolloutState.RUNNING) if pod.state is PodState.HOLDING
+    ]
+    wave = awaiting_wave if promotes else steps.next_wave(wanted, rollout_states, awaiting_wave)
     if wanted.memory.window_started_at == EPOCH:
         wave = [*wave, *steps.in_own_window(wanted, target)]
-    flips = {pod.name for pod in (*wave, *standings.at(Standing.PROCESS_HELD))}
+    switching = {pod.name for pod in (*wave, *rollout_states.at(RolloutState.AWAITING_PROMOTION))}
     # A probation may follow a window that ran out, but not one that a person ended.
     prove = wanted.memory.window_started_at not in ("", EPOCH)
-    proven = traffic.proven_ports(target, standings) if promotes else ()
+    proven = traffic.proven_ports(target, rollout_states) if promotes else ()
     actions: list[Action] = []
     unused = sum(pod.awaits_permit and not pod.is_down for pod in wanted.pods)
     in_turn = sorted(
-        stop_first.in_stop_order(wanted, standings), key=lambda each: not each[0].is_down
+        stop_first.in_stop_order(wanted, rollout_states), key=lambda each: not each[0].is_down
     )
-    for pod, standing in in_turn:
+    for pod, rollout_state in in_turn:
         slots = free + unused if pod.is_down else free - (reserved if pod.ready else 0)
-        if pod.name in flips and (progress := pod.progress):
+        if pod.name in switching and (progress := pod.progress):
             promote = Promote(pod, progress.id, target.revision, prove, proven)
             actions += [promote] if promotes else _set_weight(wanted, pod, progress, share)
-        elif not _may_start(wanted, pod, standing, target):
-            is_late = standing in stop_first.NOT_BEGUN and pod.name not in obstacles
+        elif not _may_start(wanted, pod, rollout_state, target):
+            is_late = rollout_state in stop_first.NOT_BEGUN and pod.name not in obstacles
             if is_late and _stop_in_order(wanted):
                 reserved += 1
-        elif standing is Standing.FAILED:  # a retry, which needs no free place
+        elif rollout_state is RolloutState.FAILED:  # a retry, which needs no free place
             if wanted.delivery.may_overlap or pod.name not in obstacles:
-                actions += _start(wanted, pod, target, holds_process=holds)
+                actions += _start(wanted, pod, target, awaits_promotion=is_stepwise)
         elif slots > 0 and pod.name not in obstacles:
             free -= 1
-            actions += _start(wanted, pod, target, holds_process=holds)
+            actions += _start(wanted, pod, target, awaits_promotion=is_stepwise)
     return actions
 
 
-def roll_back(wanted: Wanted, standings: Standings) -> list[Action]:
+def roll_back(wanted: Wanted, rollout_states: RolloutStates) -> list[Action]:
     """Rolls all pods back at once; those that stop first then wait for a permit. A blocked pod that
     is not ready goes back hot all the same: it serves nobody, and a StatefulSet would wait for it
     before it replaces others. That does not apply where a second process could damage data."""
-    obstacles = pod_obstacles(wanted, standings)
-    alone = not wanted.delivery.may_overlap
-    if wanted.release.holds_rollout and not alone:  # no rolling update removes the rejected image
-        obstacles = {name: o for name, o in obstacles.items() if o.cause not in FOUND_LATE}
+    obstacles = pod_obstacles(wanted, rollout_states)
+    stops_first = not wanted.delivery.may_overlap
+    if (
+        wanted.release.holds_rollout and not stops_first
+    ):  # no rolling update removes the rejected image
+        obstacles = {name: o for name, o in obstacles.items() if o.reason not in LATE_OBSTACLES}
     actions: list[Action] = []
-    for pod, standing in standings:
+    for pod, rollout_state in rollout_states:
         target = stable_target(wanted.memory, pod)
-        is_blocked = pod.name in obstacles and (pod.ready or alone)
-        if standing is Standing.PROCESS_HELD:
+        is_blocked = pod.name in obstacles and (pod.ready or stops_first)
+        if rollout_state is RolloutState.AWAITING_PROMOTION:
             actions += _complete_stable(pod)
-        elif _may_start(wanted, pod, standing, target) and not is_blocked:
-            actions += _start(wanted, pod, target, holds_process=False, rolls_back=True)
+        elif _may_start(wanted, pod, rollout_state, target) and not is_blocked:
+            actions += _start(wanted, pod, target, awaits_promotion=False, rolls_back=True)
     return actions
 
 
@@ -140,7 +149,7 @@ def stop_other_upgrades(wanted: Wanted, decision: Decision) -> list[Action]:
     returns from its twin is left alone, because its old process has ended."""
     message = f"replaced by version {decision.target.version or decision.target.revision}"
     actions: list[Action] = []
-    for pod, progress in decision.standings.upgrades(Standing.OTHER):
+    for pod, progress in decision.rollout_states.upgrades(RolloutState.OTHER):
         if progress.state is PodState.RETURNING or not _may_end_upgrade(decision, pod):
             continue
         if progress.revision == stable_target(wanted.memory, pod).revision:
@@ -154,13 +163,13 @@ def stop_other_upgrades(wanted: Wanted, decision: Decision) -> list[Action]:
 
 def permits(wanted: Wanted, decision: Decision) -> list[SetPermit]:
     """No further pod stops while another one tries the version again after a failure."""
-    is_upgrade, standings = decision.goal is Goal.UPGRADE, decision.standings
-    tries_again = is_upgrade and any(pod.recovery for pod in standings.at(Standing.FAILED))
+    is_upgrade, rollout_states = decision.goal is Goal.UPGRADE, decision.rollout_states
+    tries_again = is_upgrade and any(pod.recovery for pod in rollout_states.at(RolloutState.FAILED))
     continues = decision.goal in MOVES_PODS and not (decision.is_rolling_update or tries_again)
     wave = step_share.wave_size(wanted.spec, len(wanted.pods)) if continues else 0
     if continues and is_upgrade and _stop_in_order(wanted):
-        standings = _without_displaced_pods(wanted, decision.target, standings)
-    return stop_first.permits(wanted, PlanSoFar(decision.target, standings, ()), wave)
+        rollout_states = _without_displaced_pods(wanted, decision.target, rollout_states)
+    return stop_first.permits(wanted, PartialPlan(decision.target, rollout_states, ()), wave)
 
 
 def with_readers(commands: list[Action]) -> list[Action]:
@@ -185,17 +194,17 @@ def with_readers(commands: list[Action]) -> list[Action]:
 
 
 def restore_resources(
-    wanted: Wanted, actions: list[Action], standings: Standings
+    wanted: Wanted, actions: list[Action], rollout_states: RolloutStates
 ) -> list[RestoreResources]:
     """Shrinks each enlarged container that gets no second process in this plan."""
     begins = {each.pod.name for each in actions if isinstance(each, StartUpgrade | Enlarge)}
     found = list[RestoreResources]()
-    for pod, standing in standings:
+    for pod, rollout_state in rollout_states:
         if pod.enlargement is None or pod.name in begins or room.stays_enlarged(pod, wanted.spec):
             continue
-        if not pod.responds or pod.is_ending:
+        if not pod.responds or pod.is_shutting_down:
             continue
-        refused = pod.not_enlarged if standing is Standing.WAITING else ""
+        refused = pod.not_enlarged_reason if rollout_state is RolloutState.WAITING else ""
         if not (has_two_processes(pod) or room.needs_added_memory(pod)):
             found.append(RestoreResources(pod, refused))
         elif pod.enlargement.cpu and pod.state not in BEFORE_TRAFFIC:
@@ -203,15 +212,21 @@ def restore_resources(
     return found
 
 
-def _without_displaced_pods(wanted: Wanted, target: Target, standings: Standings) -> Standings:
+def _without_displaced_pods(
+    wanted: Wanted, target: Target, rollout_states: RolloutStates
+) -> RolloutStates:
     """Leaves out pods whose turn has come, but whose slot a later pod took before they were
     created. The later pod must not wait for them, because they wait for its slot."""
-    share = step_share.current_share(wanted, target, standings)
-    if _free_slots(wanted, share, standings, pod_obstacles(wanted, standings)) > 0:
-        return standings
-    first = takewhile(lambda each: each[1] not in BUSY, stop_first.in_stop_order(wanted, standings))
-    without_place = {pod.name for pod, standing in first if standing is Standing.WAITING}
-    return standings.where(lambda pod: pod.name not in without_place)
+    share = step_share.current_share(wanted, target, rollout_states)
+    if _free_slots(wanted, share, rollout_states, pod_obstacles(wanted, rollout_states)) > 0:
+        return rollout_states
+    first = takewhile(
+        lambda each: each[1] not in BUSY, stop_first.in_stop_order(wanted, rollout_states)
+    )
+    without_place = {
+        pod.name for pod, rollout_state in first if rollout_state is RolloutState.WAITING
+    }
+    return rollout_states.where(lambda pod: pod.name not in without_place)
 
 
 def _may_end_upgrade(decision: Decision, pod: AssessedPod) -> bool:
@@ -234,16 +249,19 @@ def _stop_in_order(wanted: Wanted) -> bool:
 
 
 def _free_slots(
-    wanted: Wanted, share: step_share.StepShare, standings: Standings, obstacles: Obstacles
+    wanted: Wanted, share: step_share.StepShare, rollout_states: RolloutStates, obstacles: Obstacles
 ) -> int:
     """Returns how many more pods may start now. One that stopped responding during its upgrade
     counts as started: the upgrade may still go on."""
-    maximum = len(standings.without(Standing.ABSENT)) - len(obstacles)
+    maximum = len(rollout_states.without(RolloutState.ABSENT)) - len(obstacles)
     at_once = wanted.memory.going_back or wanted.spec.strategy.early_start is not None
     if not (at_once or stop_first.stop_together(wanted)):
         maximum = step_share.wave_size(wanted.spec, maximum)
-    lost = len(step_share.lost_in_flight(wanted.memory, standings))
-    return min(maximum - standings.number(*BUSY), share.pods - standings.number(*STARTED)) - lost
+    lost = len(step_share.lost_in_flight(wanted.memory, rollout_states))
+    return (
+        min(maximum - rollout_states.number(*BUSY), share.pods - rollout_states.number(*STARTED))
+        - lost
+    )
 
 
 def _set_weight(
@@ -256,15 +274,17 @@ def _set_weight(
     return [SetWeight(pod, progress.id, progress.revision, share.weight, retire=drains)]
 
 
-def _may_start(wanted: Wanted, pod: AssessedPod, standing: Standing, target: Target) -> bool:
+def _may_start(
+    wanted: Wanted, pod: AssessedPod, rollout_state: RolloutState, target: Target
+) -> bool:
     """A pod tries again, after longer and longer pauses, if its launcher lacked resources, or if it
     failed to get the stable revision. Any other failure rejects the revision."""
-    if standing not in STARTABLE or awaits_stop_signal(wanted.image_facts, pod):
+    if rollout_state not in STARTABLE or awaits_stop_signal(wanted.image_facts, pod):
         return False
     if data_versions.is_outdated(wanted, pod, target):
         return False
     tries = Attempt(wanted, target).tries_of(pod)
-    if standing is Standing.WAITING:
+    if rollout_state is RolloutState.WAITING:
         return not tries or must_stop_first(pod) or _has_backed_off(wanted, pod, tries)
     to_stable = stable_target(wanted.memory, pod).revision == target.revision
     return to_stable and _has_backed_off(wanted, pod, tries)
@@ -275,7 +295,7 @@ def _start(
     pod: AssessedPod,
     target: Target,
     *,
-    holds_process: bool,
+    awaits_promotion: bool,
     rolls_back: bool = False,
 ) -> list[Action]:
     """Starts the upgrade of a pod, or enlarges its container first, or lets it wait."""
@@ -290,7 +310,7 @@ def _start(
     attempt = Attempt(wanted, target)
     command_id = attempt.command_id(attempt.tries_of(pod))
     stop = stop_first.options(wanted, pod, target)
-    return [StartUpgrade(pod, command_id, target, holds_process, config, stop)]
+    return [StartUpgrade(pod, command_id, target, awaits_promotion, config, stop)]
 
 
 def _configuration(

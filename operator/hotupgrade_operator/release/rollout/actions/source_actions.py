@@ -41,7 +41,7 @@ def for_pods(wanted: Wanted, goal: Goal) -> list[Action]:
             first = (zlib.crc32(pod.uid.encode()) + wait.refusals) % len(found)
             tried = range(first, first + min(len(found), MAX_HOLDERS))
             actions.append(RelayFiles(pod, tuple(found[each % len(found)] for each in tried)))
-        elif pod.boot_failure and goal is Goal.UPGRADE and (later := _successor(wanted, pod)):
+        elif pod.boot_failure and goal is Goal.UPGRADE and (later := _later_version(wanted, pod)):
             actions.append(CorrectSource(pod, later))
     return actions
 
@@ -58,7 +58,7 @@ def for_workload(wanted: Wanted) -> list[StartRollingUpdate]:
     return [] if is_done or waits else [StartRollingUpdate(found.token)]
 
 
-def _successor(wanted: Wanted, pod: PodObservation) -> Artifact | None:
+def _later_version(wanted: Wanted, pod: PodObservation) -> Artifact | None:
     """Returns the wanted version if a new pod would start that by now. The pod's own may be gone
     for good, and a StatefulSet replaces no pod that is not ready. The stored status decides, so the
     version is recorded before it can touch the data."""

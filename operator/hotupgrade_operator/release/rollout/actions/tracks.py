@@ -27,9 +27,9 @@ from hotupgrade_operator.release.model.features import (
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
 from hotupgrade_operator.release.model.revisions import Target, stable
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
-from hotupgrade_operator.release.pods.standing import (
-    Standing,
-    Standings,
+from hotupgrade_operator.release.pods.rollout_state import (
+    RolloutState,
+    RolloutStates,
     has_restart,
     runs_its_image,
 )
@@ -39,32 +39,42 @@ from hotupgrade_operator.release.rollout.pace import step_share
 
 def desired_traffic(wanted: Wanted, decision: Decision) -> DesiredTraffic | None:
     """Returns None if the routes get back the weights that they had before the upgrade."""
-    target, standings, route = decision.target, decision.standings, wanted.seen.route
+    target, rollout_states, route = decision.target, decision.rollout_states, wanted.seen.route
     if wanted.spec.traffic_routing is None or decision.is_rolling_update:
         return None
-    pods, before = step_share.count_upgradable(wanted, standings), wanted.memory.stable_revision
+    pods, before = (
+        step_share.count_upgradable(wanted, rollout_states),
+        wanted.memory.stable_revision,
+    )
     withdrawn = DesiredTraffic(before, wanted.target.revision, 0, 0, pods, may_increase=False)
-    if has_third_revision(wanted, target, standings):
+    if has_third_revision(wanted, target, rollout_states):
         has_stable_track = route.exists and route.stable == before and pods_of(wanted.seen, before)
         return withdrawn if has_stable_track else None
     if decision.goal in AFTER_REJECTION:
-        return None if all(pod.revision_label == before for pod in standings.present) else withdrawn
-    share = step_share.current_share(wanted, target, standings)
+        return (
+            None
+            if all(pod.revision_label == before for pod in rollout_states.present)
+            else withdrawn
+        )
+    share = step_share.current_share(wanted, target, rollout_states)
     if share.route is None:
         return None
     may_increase, pods = decision.goal is Goal.UPGRADE, share.replicas or pods
     return DesiredTraffic(before, target.revision, share.route, share.pods, pods, may_increase)
 
 
-def has_third_revision(wanted: Wanted, target: Target, standings: Standings) -> bool:
+def has_third_revision(wanted: Wanted, target: Target, rollout_states: RolloutStates) -> bool:
     """Returns whether pods serve neither the stable nor the new revision, as after an upgrade that
     was replaced by the next. No route selects them, so they go back to the stable revision first,
     unless they may have changed data."""
     if not step_share.changes_routes(wanted.spec) or wanted.delivery.keeps_data:
         return False
-    if step_share.current_share(wanted, target, standings).route is None:
+    if step_share.current_share(wanted, target, rollout_states).route is None:
         return False
-    before, left = stable(wanted.memory), standings.at(Standing.WAITING, Standing.OTHER)
+    before, left = (
+        stable(wanted.memory),
+        rollout_states.at(RolloutState.WAITING, RolloutState.OTHER),
+    )
     return any(
         _served_revision(p, before, target) not in (before.revision, target.revision) for p in left
     )
@@ -96,13 +106,13 @@ def withhold(
 
 
 def publish_revisions(
-    wanted: Wanted, standings: Standings, traffic: DesiredTraffic | None, leaving: set[str]
+    wanted: Wanted, rollout_states: RolloutStates, traffic: DesiredTraffic | None, leaving: set[str]
 ) -> list[PublishRevision]:
     """Labels and annotates each pod with what it runs. `leaving` is the result of `withhold`."""
     labels = _labels(wanted, traffic, leaving)
     keep = _last_of_their_track(wanted.seen, traffic, labels)
     actions = []
-    for pod in standings.present:
+    for pod in rollout_states.present:
         agent = pod.agent
         if agent is None or not pod.responds or pod.name in keep:
             continue
@@ -126,7 +136,9 @@ def are_tracks_separated(seen: Observation, traffic: DesiredTraffic) -> bool:
 
 def pods_of(seen: Observation, revision: str) -> list[PodObservation]:
     """Returns the pods of the track with this revision."""
-    return [p for p in seen.pods if p.revision_label == revision and p.ready and not p.is_ending]
+    return [
+        p for p in seen.pods if p.revision_label == revision and p.ready and not p.is_shutting_down
+    ]
 
 
 def _labels(wanted: Wanted, traffic: DesiredTraffic | None, leaving: set[str]) -> dict[str, str]:
@@ -134,9 +146,9 @@ def _labels(wanted: Wanted, traffic: DesiredTraffic | None, leaving: set[str]) -
     pods = [pod for pod in wanted.pods if pod.agent]
     if wanted.spec.traffic_routing is None:
         return {pod.name: pod.revision for pod in pods}
-    before, brought = stable(wanted.memory), unproven_pods(wanted)
+    before, unproven = stable(wanted.memory), unproven_pods(wanted)
     found = {
-        pod.name: brought.get(pod.name) or _served_revision(pod, wanted.target, before)
+        pod.name: unproven.get(pod.name) or _served_revision(pod, wanted.target, before)
         for pod in pods
     }
     if traffic is None:

@@ -16,8 +16,8 @@ from hotupgrade_operator.objects.records.hold import HoldState
 from hotupgrade_operator.release.delivery.checks.image_process import token_for_moved_tag
 from hotupgrade_operator.release.delivery.replace import rolling, wrong_image
 from hotupgrade_operator.release.model.wanted import Release, Wanted
+from hotupgrade_operator.release.pods.rollout_state import RolloutState
 from hotupgrade_operator.release.pods.stability import is_missing_pods, starts_soon
-from hotupgrade_operator.release.pods.standing import Standing
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.plan import Plan
 
@@ -29,7 +29,7 @@ def is_complete(wanted: Wanted, plan: Plan) -> bool:
     Terminating pods do not count. Nor do starting pods, unless they are about to serve an older
     version.
     """
-    memory, standings = wanted.memory, plan.standings
+    memory, rollout_states = wanted.memory, plan.rollout_states
     if (
         plan.goal is Goal.HALT
         or is_missing_pods(wanted)
@@ -41,12 +41,12 @@ def is_complete(wanted: Wanted, plan: Plan) -> bool:
         return False
     if _awaits_label(wanted, plan) or _own_rollout_continues(wanted, plan):
         return False
-    if not standings:
+    if not rollout_states:
         boots = memory.fallback_revision or memory.stable_revision
         return is_scaled_to_zero(wanted) and boots == plan.target.revision
     if plan.fallback or replaces_pods(wanted) or memory.stable_revision != plan.target.revision:
         return False
-    return 0 < standings.number(Standing.DONE) == len(standings.present)
+    return 0 < rollout_states.number(RolloutState.DONE) == len(rollout_states.present)
 
 
 def has_wanted_version(wanted: Wanted, plan: Plan) -> bool:
@@ -56,7 +56,7 @@ def has_wanted_version(wanted: Wanted, plan: Plan) -> bool:
         return False
     if not wanted.follows_workload:
         return True
-    if plan.goal is Goal.ROLL_BACK or (wanted.staying_pods and not memory.ready_pods):
+    if plan.goal is Goal.ROLL_BACK or (wanted.active_pods and not memory.ready_pods):
         return False
     # With OnDelete or a partition, pods keep the old image although no rollout is under way.
     replaced = not wanted.seen.workload.unrollable or memory.image_version != ""

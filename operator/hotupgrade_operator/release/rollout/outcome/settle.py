@@ -25,8 +25,8 @@ from hotupgrade_operator.release.model.actions import (
 from hotupgrade_operator.release.model.image_source import follows_workload, tag_of
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
+from hotupgrade_operator.release.pods.rollout_state import IN_FLIGHT, RolloutState
 from hotupgrade_operator.release.pods.second_process import identity_sign
-from hotupgrade_operator.release.pods.standing import IN_FLIGHT, Standing
 from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, MOVES_PODS, Goal
 from hotupgrade_operator.release.rollout.outcome import completion
 from hotupgrade_operator.release.rollout.pace.stable_versions import next_stable_images
@@ -89,8 +89,8 @@ def _with_observation(wanted: Wanted, plan: Plan) -> Wanted:
         image_version=_image_version(wanted),
         inspecting=wanted.images.is_busy or has_check_pods(seen, plan.actions),
         identity_sign=identity_sign(seen),
-        updated_pods=count_switched(plan.standings),
-        ready_pods=sum(pod.ready for pod in wanted.staying_pods),
+        updated_pods=count_switched(plan.rollout_states),
+        ready_pods=sum(pod.ready for pod in wanted.active_pods),
         weights=_weights(wanted, plan),
         in_flight=_in_flight(wanted, plan),
         fallback_revision=_fallback_revision(wanted, plan),
@@ -125,7 +125,7 @@ def _progress(memory: Memory) -> tuple[object, ...]:
 def _in_flight(wanted: Wanted, plan: Plan) -> list[str]:
     """Returns the UIDs of the pods whose upgrade has not ended yet. It includes those that begin
     now, because the status is written before the commands. Losing one of so many is harmless."""
-    pods = plan.standings.at(*IN_FLIGHT) + lost_in_flight(wanted.memory, plan.standings)
+    pods = plan.rollout_states.at(*IN_FLIGHT) + lost_in_flight(wanted.memory, plan.rollout_states)
     # While its sandbox starts again, a pod's label may still name the new version although it boots
     # the old one. It would count as done until its agent answers.
     pods += [pod for pod in wanted.live_pods if not pod.runs and pod.uid in wanted.memory.in_flight]
@@ -187,7 +187,7 @@ def _known_template(wanted: Wanted, plan: Plan, *, has_version: bool) -> str:
 def _image_version(wanted: Wanted) -> str:
     """Names the revision `image` by its tag. It has no name while pods get another image."""
     template = tag_of(wanted.app.image)
-    tags = set(map(tag_of, {pod.first_image for pod in wanted.staying_pods if pod.first_image}))
+    tags = set(map(tag_of, {pod.first_image for pod in wanted.active_pods if pod.first_image}))
     if wanted.release.holds_rollout or not wanted.app.image:
         return tags.pop() if len(tags) == 1 else ""
     return template if tags <= {template} else ""
@@ -196,12 +196,12 @@ def _image_version(wanted: Wanted) -> str:
 def _weights(wanted: Wanted, plan: Plan) -> Weights:
     """Returns the route's weights if the operator controls one, and else the average of the pods.
     During and after a rollback, the new version is the rejected one."""
-    update, standings = plan.route, plan.standings
+    update, rollout_states = plan.route, plan.rollout_states
     if update is None:
-        done = 0 if plan.goal in AFTER_REJECTION else 100 * standings.number(Standing.DONE)
-        others = standings.without(Standing.DONE).present
+        done = 0 if plan.goal in AFTER_REJECTION else 100 * rollout_states.number(RolloutState.DONE)
+        others = rollout_states.without(RolloutState.DONE).present
         total = done + sum(_share(pod, wanted.target.revision) for pod in others)
-        update = total // max(len(standings.present), 1)
+        update = total // max(len(rollout_states.present), 1)
     return Weights(stable=100 - update, update=update)
 
 

@@ -13,7 +13,7 @@ from hotupgrade_api.revision import program_of, restart_of
 from hotupgrade_operator.release.model.image_source import image_source, tag_of
 from hotupgrade_operator.release.model.revisions import REJECTED, STABLE, Target, entry
 from hotupgrade_operator.release.model.wanted import Wanted
-from hotupgrade_operator.release.pods.standing import runs_its_image
+from hotupgrade_operator.release.pods.rollout_state import runs_its_image
 
 
 @dataclass(frozen=True)
@@ -64,7 +64,7 @@ def next_stable_images(wanted: Wanted, *, upgraded: bool) -> list[StableImage]:
     if upgraded and wanted.followed_image:
         ref, digests = wanted.followed_image, [image_digest(wanted.image.image)]
     elif ref := _own_image(wanted):
-        digests = [pod.image_digest for pod in wanted.staying_pods]
+        digests = [pod.image_digest for pod in wanted.active_pods]
     else:
         return known
     # Nodes may report different digests of one image, so the first one stays.
@@ -114,7 +114,7 @@ def _own_image(wanted: Wanted) -> str:
     while the workload replaces pods, for an image whose rollout is held, and before its verdict."""
     if wanted.memory.awaits_verdict:
         return ""
-    pods, hold = wanted.staying_pods, wanted.seen.workload.hold.record
+    pods, hold = wanted.active_pods, wanted.seen.workload.hold.record
     is_stable = program_of(wanted.memory.stable_revision) == IMAGE_REVISION
     if wanted.seen.workload.rolling or not (pods and is_stable and wanted.follows_workload):
         return ""

@@ -20,7 +20,7 @@ BEFORE_RETURN = (PodState.COMMITTING, PodState.RETURNING)
 
 def max_starts_per_window(wanted: Wanted) -> int | None:
     """Returns how many starts a window may have, or None if that limits nothing."""
-    pods = wanted.seen.overlap_reading.pods_for_start
+    pods = wanted.seen.overlap_reading.pods_per_start
     if not (pods and wanted.delivery.may_overlap) or wanted.memory.going_back:
         return None
     limit = max(1, math.floor(wanted.delivery.rules.surge / pods))

@@ -19,7 +19,7 @@ from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
-from hotupgrade_operator.release.pods.standing import SERVING, Standing, Standings
+from hotupgrade_operator.release.pods.rollout_state import SERVING, RolloutState, RolloutStates
 
 AFTER_SWITCH = (PodState.WATCHING, PodState.COMMITTING, PodState.RETURNING)
 
@@ -32,13 +32,13 @@ class StepShare:
     replicas: int = 0  # of the workload, if the step replaces pods; 0: they are upgraded hot
 
 
-def current_share(wanted: Wanted, target: Target, standings: Standings) -> StepShare:
+def current_share(wanted: Wanted, target: Target, rollout_states: RolloutStates) -> StepShare:
     """Pods that cannot be upgraded hot do not count: a rolling update follows the last step. If
     no pod can, the steps replace them, and a weight inside the pods becomes a share of them."""
-    if not is_stepwise(wanted, target, standings):
-        return StepShare(count_upgradable(wanted, standings))
-    if not rolling_in_steps.applies(wanted, target, standings):
-        return _share_of_steps(wanted, count_upgradable(wanted, standings))
+    if not is_stepwise(wanted, target, rollout_states):
+        return StepShare(count_upgradable(wanted, rollout_states))
+    if not rolling_in_steps.applies(wanted, target, rollout_states):
+        return _share_of_steps(wanted, count_upgradable(wanted, rollout_states))
     replicas = wanted.delivery.rules.replicas
     share = _share_of_steps(wanted, replicas)
     max_pods = replicas if share.weight == 100 else max(replicas - 1, 0)
@@ -46,14 +46,14 @@ def current_share(wanted: Wanted, target: Target, standings: Standings) -> StepS
     return StepShare(pods, route=share.route, replicas=replicas)
 
 
-def is_stepwise(wanted: Wanted, target: Target, standings: Standings) -> bool:
+def is_stepwise(wanted: Wanted, target: Target, rollout_states: RolloutStates) -> bool:
     """Returns whether each pod keeps both processes until the whole upgrade ends."""
     if wanted.memory.stable_revision == target.revision or wanted.memory.going_back:
         return False
     strategy = wanted.spec.strategy
     is_asked = strategy.steps or strategy.early_start or has_metrics(wanted.spec.analysis)
     # New processes may be held although the steps were removed from the spec since.
-    return bool(is_asked) or standings.has(Standing.PROCESS_HELD)
+    return bool(is_asked) or rollout_states.has(RolloutState.AWAITING_PROMOTION)
 
 
 def changes_routes(spec: HotUpgradeSpec) -> bool:
@@ -68,21 +68,23 @@ def wave_size(spec: HotUpgradeSpec, pods: int) -> int:
     return max(1, _share_of(spec.strategy.max_concurrent, pods))
 
 
-def count_upgradable(wanted: Wanted, standings: Standings) -> int:
+def count_upgradable(wanted: Wanted, rollout_states: RolloutStates) -> int:
     """Returns how many pods can be upgraded hot, or were."""
     return (
-        len(standings) - standings.number(Standing.ABSENT) - len(pod_obstacles(wanted, standings))
+        len(rollout_states)
+        - rollout_states.number(RolloutState.ABSENT)
+        - len(pod_obstacles(wanted, rollout_states))
     )
 
 
-def count_switched(standings: Standings) -> int:
+def count_switched(rollout_states: RolloutStates) -> int:
     """Counts the pods that serve the revision, are in their own rollback window, or commit."""
-    return sum(has_switched(pod, standing) for pod, standing in standings)
+    return sum(has_switched(pod, rollout_state) for pod, rollout_state in rollout_states)
 
 
-def has_switched(pod: AssessedPod, standing: Standing) -> bool:
-    if standing is not Standing.RUNNING:
-        return standing in SERVING
+def has_switched(pod: AssessedPod, rollout_state: RolloutState) -> bool:
+    if rollout_state is not RolloutState.RUNNING:
+        return rollout_state in SERVING
     return pod.state in AFTER_SWITCH or (pod.state is PodState.FLIPPING and pod.weight > 0)
 
 
@@ -90,10 +92,12 @@ def weight_of(pod: AssessedPod) -> int:
     return pod.weight
 
 
-def lost_in_flight(memory: Memory, standings: Standings) -> list[AssessedPod]:
+def lost_in_flight(memory: Memory, rollout_states: RolloutStates) -> list[AssessedPod]:
     """Returns the pods that stopped responding during their upgrade, which may still go on."""
-    silent = standings.at(Standing.UNREACHABLE)
-    return [pod for pod in silent if pod.uid in memory.in_flight and not pod.upgrade_has_ended]
+    unresponsive = rollout_states.at(RolloutState.UNREACHABLE)
+    return [
+        pod for pod in unresponsive if pod.uid in memory.in_flight and not pod.upgrade_has_ended
+    ]
 
 
 def canary_weight(seen: Observation) -> int | None:
@@ -107,16 +111,20 @@ def route_has_weight(seen: Observation, weight: int | None) -> bool:
     if weight is None:
         return True
     route = seen.route
-    alone = all(p.revision_label == route.canary for p in seen.pods if p.ready and not p.is_ending)
+    only_canary_is_left = all(
+        p.revision_label == route.canary for p in seen.pods if p.ready and not p.is_shutting_down
+    )
     is_known = route.is_controlled and route.settled_weights
-    return is_known and {*route.canary_weights} == {100 if alone else weight}
+    return is_known and {*route.canary_weights} == {100 if only_canary_is_left else weight}
 
 
 def _share_of_steps(wanted: Wanted, pods: int) -> StepShare:
     is_routed = changes_routes(wanted.spec)
     if wanted.step is None:
         return StepShare(pods, route=100 if is_routed and pods > 1 else None)
-    counts, weights = _set_so_far(wanted.spec.strategy.steps, wanted.memory.current_step_index)
+    counts, weights = _values_up_to_step(
+        wanted.spec.strategy.steps, wanted.memory.current_step_index
+    )
     if is_routed:
         return _routed_share(counts, weights[-1] if weights else 0, pods)
     without_count = pods if weights else 0  # 0: the first step is a pause or an analysis
@@ -134,7 +142,7 @@ def _routed_share(counts: list[IntOrPercent], weight: int, pods: int) -> StepSha
     return StepShare(canary, route=weight if canary else 0)
 
 
-def _set_so_far(steps: Sequence[Step], index: int) -> tuple[list[IntOrPercent], list[int]]:
+def _values_up_to_step(steps: Sequence[Step], index: int) -> tuple[list[IntOrPercent], list[int]]:
     """Returns the values of setPods and setWeight up to this step. A setWeight right after a
     setPods counts with it: the pods start with that weight."""
     end = index + 1

@@ -29,8 +29,13 @@ from hotupgrade_operator.release.delivery.replace import rolling_in_steps
 from hotupgrade_operator.release.model import metric_results
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.release.pods.rollout_state import (
+    SERVING,
+    RolloutState,
+    RolloutStates,
+    lacked_resources,
+)
 from hotupgrade_operator.release.pods.stability import is_young
-from hotupgrade_operator.release.pods.standing import SERVING, Standing, Standings, lacked_resources
 from hotupgrade_operator.release.rollout.pace import step_share, traffic
 from hotupgrade_operator.release.rollout.pace.stable_versions import was_stable
 
@@ -68,22 +73,22 @@ def begin(wanted: Wanted, target: Target) -> Wanted:
     )
 
 
-def advance(wanted: Wanted, target: Target, standings: Standings) -> Wanted:
+def advance(wanted: Wanted, target: Target, rollout_states: RolloutStates) -> Wanted:
     """Goes past every step that is done. After the last one the rollback window starts."""
-    if not step_share.is_stepwise(wanted, target, standings):
+    if not step_share.is_stepwise(wanted, target, rollout_states):
         # A person has ended the window of one wave, and the next wave gets its own.
         is_done = wanted.memory.window_started_at == EPOCH and not in_own_window(wanted, target)
         return wanted.with_memory(window_started_at="") if is_done else wanted
     if wanted.spec.strategy.switches_in_waves:
-        wanted = _with_first_wave(wanted, standings)
+        wanted = _with_first_wave(wanted, rollout_states)
     while (step := wanted.step) is not None:
-        if not _is_done(wanted, step, target, standings):
+        if not _is_done(wanted, step, target, rollout_states):
             return wanted
         # A step without traffic has tested nothing, so it starts again.
-        if traffic.is_test_step(wanted) and traffic.lacks_traffic(standings):
+        if traffic.is_test_step(wanted) and traffic.lacks_traffic(rollout_states):
             return go_to_step(wanted, wanted.memory.current_step_index)
         wanted = go_to_step(wanted, wanted.memory.current_step_index + 1)
-    return _with_window(wanted, target, standings)
+    return _with_window(wanted, target, rollout_states)
 
 
 def go_to_step(wanted: Wanted, index: int) -> Wanted:
@@ -96,13 +101,15 @@ def step_waits(wanted: Wanted) -> bool:
     return wanted.step is not None and bool(wanted.step.pause or wanted.step.analysis)
 
 
-def next_wave(wanted: Wanted, standings: Standings, dark: list[AssessedPod]) -> list[AssessedPod]:
+def next_wave(
+    wanted: Wanted, rollout_states: RolloutStates, awaiting_wave: list[AssessedPod]
+) -> list[AssessedPod]:
     """Chooses among the pods that wait for their wave. Those that already have the command come
     first, because it may still take effect."""
-    slots = _wave_size(wanted, standings) if dark else 0
+    slots = _wave_size(wanted, rollout_states) if awaiting_wave else 0
     if not wanted.memory.first_wave_at or first_wave_left(wanted) > 0:
-        slots -= standings.number(*SERVING)
-    in_turn = sorted(dark, key=lambda pod: not (pod.progress and pod.progress.commands))
+        slots -= rollout_states.number(*SERVING)
+    in_turn = sorted(awaiting_wave, key=lambda pod: not (pod.progress and pod.progress.commands))
     return in_turn[: max(slots, 0)]
 
 
@@ -132,65 +139,71 @@ def in_own_window(wanted: Wanted, target: Target) -> list[AssessedPod]:
     return [pod for pod in watching if pod.upgrade_to(target.revision)]
 
 
-def _is_done(wanted: Wanted, step: Step, target: Target, standings: Standings) -> bool:
+def _is_done(wanted: Wanted, step: Step, target: Target, rollout_states: RolloutStates) -> bool:
     if step.pause is not None:
         seconds, began = step.pause.duration_seconds, wanted.memory.step_started_at
         return seconds is not None and seconds_since(began, wanted.now) >= seconds
-    share = step_share.current_share(wanted, target, standings)
+    share = step_share.current_share(wanted, target, rollout_states)
     if step.analysis is not None:
         names = step.analysis.metrics
-        if not (share.pods if share.replicas else step_share.count_upgradable(wanted, standings)):
+        if not (
+            share.pods if share.replicas else step_share.count_upgradable(wanted, rollout_states)
+        ):
             # There is nothing to measure. A rolling update follows, if the gates allow it.
             names = [name for name in names if name in metric_results.gates(wanted.spec)]
         return metric_results.step_succeeded(names, wanted.memory)
     is_routed = step.set_weight is None or step_share.route_has_weight(wanted.seen, share.route)
-    return is_routed and _is_reached(wanted, share, standings)
+    return is_routed and _is_reached(wanted, share, rollout_states)
 
 
-def _is_reached(wanted: Wanted, share: step_share.StepShare, standings: Standings) -> bool:
+def _is_reached(wanted: Wanted, share: step_share.StepShare, rollout_states: RolloutStates) -> bool:
     """Returns whether as many pods as the step asks for serve with its weight, or can no longer go
     back to it. Pods that were created since the upgrade began may be missing, as a large fleet
     always has some; but more than half of all pods must serve."""
-    held = standings.upgrades(Standing.PROCESS_HELD)
+    held = rollout_states.upgrades(RolloutState.AWAITING_PROMOTION)
     serving = {pod.name for pod, each in held if each.weight == share.weight or each.retired}
-    serving |= {pod.name for pod in standings.at(Standing.DONE)}
+    serving |= {pod.name for pod in rollout_states.at(RolloutState.DONE)}
     if share.replicas:
-        missed = rolling_in_steps.pods_without_launcher(wanted, standings)
+        missed = rolling_in_steps.pods_without_launcher(wanted, rollout_states)
         usable = 0 if rolling_in_steps.needs_launcher(wanted) else sum(pod.ready for pod in missed)
         return len(serving) + usable >= share.pods
-    young = standings.where(lambda pod: pod.name not in serving and is_young(wanted.memory, pod))
-    pods = step_share.count_upgradable(wanted, standings)
+    young = rollout_states.where(
+        lambda pod: pod.name not in serving and is_young(wanted.memory, pod)
+    )
+    pods = step_share.count_upgradable(wanted, rollout_states)
     enough = max(pods - step_share.count_upgradable(wanted, young), pods // 2 + 1)
     return len(serving) >= min(share.pods, enough)
 
 
-def _with_first_wave(wanted: Wanted, standings: Standings) -> Wanted:
+def _with_first_wave(wanted: Wanted, rollout_states: RolloutStates) -> Wanted:
     """Records when the first wave is complete, and ends it when it has shown enough. A time that a
     user has written is kept, also if it equals the default."""
     if not wanted.memory.first_wave_at:
-        if standings.number(*SERVING) < _wave_size(wanted, standings):
+        if rollout_states.number(*SERVING) < _wave_size(wanted, rollout_states):
             return wanted
         wanted = wanted.with_memory(first_wave_at=format_exact_time(wanted.now))
     early = wanted.spec.strategy.early_start
     is_default = early is not None and early.first_wave_seconds is Unset.FIRST_WAVE
     may_end = is_default and not wanted.seen.workload.min_ready_seconds and first_wave_left(wanted)
-    has_answered = any(each.answered for _, each in standings.upgrades(Standing.PROCESS_HELD))
+    has_answered = any(
+        each.answered for _, each in rollout_states.upgrades(RolloutState.AWAITING_PROMOTION)
+    )
     return wanted.with_memory(first_wave_at=EPOCH) if may_end and has_answered else wanted
 
 
-def _wave_size(wanted: Wanted, standings: Standings) -> int:
-    return step_share.wave_size(wanted.spec, step_share.count_upgradable(wanted, standings))
+def _wave_size(wanted: Wanted, rollout_states: RolloutStates) -> int:
+    return step_share.wave_size(wanted.spec, step_share.count_upgradable(wanted, rollout_states))
 
 
-def _with_window(wanted: Wanted, target: Target, standings: Standings) -> Wanted:
+def _with_window(wanted: Wanted, target: Target, rollout_states: RolloutStates) -> Wanted:
     """The window starts when every pod serves the revision, and again if no pod serves it."""
     if wanted.memory.window_started_at:
-        serves = standings.has(*SERVING, Standing.UNREACHABLE)
+        serves = rollout_states.has(*SERVING, RolloutState.UNREACHABLE)
         return wanted if serves else wanted.with_memory(window_started_at="")
-    share = step_share.current_share(wanted, target, standings)
+    share = step_share.current_share(wanted, target, rollout_states)
     # A pod that lacks resources may never start. The rolling update for it follows the window.
-    short = {pod.name for pod in standings.at(Standing.WAITING) if lacked_resources(pod)}
-    able = standings.where(lambda pod: pod.name not in short)
+    short = {pod.name for pod in rollout_states.at(RolloutState.WAITING) if lacked_resources(pod)}
+    able = rollout_states.where(lambda pod: pod.name not in short)
     reached = share.pods and _is_reached(wanted, share, able)
     if reached and step_share.route_has_weight(wanted.seen, share.route):
         return wanted.with_memory(window_started_at=format_time(wanted.now))

@@ -20,8 +20,8 @@ from hotupgrade_operator.release.model.actions import (
     StartUpgrade,
 )
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.release.pods.rollout_state import IN_FLIGHT, RolloutState, RolloutStates
 from hotupgrade_operator.release.pods.second_process import keeps_connections
-from hotupgrade_operator.release.pods.standing import IN_FLIGHT, Standing, Standings
 from hotupgrade_operator.release.rollout.pace.step_share import count_switched, weight_of
 
 SLOW_START_MS = 1000
@@ -30,28 +30,29 @@ PROBE_SECONDS = 10  # the default of periodSeconds
 
 
 def limit_surge(
-    wanted: Wanted, standings: Standings, commands: list[Action], weight: int = 100
+    wanted: Wanted, rollout_states: RolloutStates, commands: list[Action], weight: int = 100
 ) -> list[Action]:
     """Leaves out the starts that must wait. Their images are still pulled and copied. A step with a
     `weight` below 100 needs two processes in each of its pods."""
     if not (commands and wanted.delivery.may_overlap and wanted.spec.handoff.checks_overlap):
         return commands
-    busy = [pod for pod, where in standings if where in IN_FLIGHT]
+    busy = [pod for pod, where in rollout_states if where in IN_FLIGHT]
     starts = [each.pod.name for each in commands if isinstance(each, StartUpgrade | Enlarge)]
     surge = _surge(wanted) if weight == 100 else 0
     slots = _free_slots(wanted, surge, busy) if surge else len(starts)
     if len(starts) > slots:
         draining = (
-            replace(c, drains_at_flip=True) if isinstance(c, StartUpgrade) else c for c in commands
+            replace(c, drains_at_switch=True) if isinstance(c, StartUpgrade) else c
+            for c in commands
         )
-        commands = [*draining, *_retire_warm(standings, commands)]
-    if starts and _is_untried(standings):
+        commands = [*draining, *_drain_kept_processes(rollout_states, commands)]
+    if starts and _is_fit_unproven(rollout_states):
         slots = min(slots, 0 if busy else 1)
     waiting = {*starts[slots:]}
     kept = (
         c for c in commands if not (isinstance(c, StartUpgrade | Enlarge) and c.pod.name in waiting)
     )
-    return _limit_returns(surge, busy, [*kept]) if surge else [*kept]
+    return _limit_twin_returns(surge, busy, [*kept]) if surge else [*kept]
 
 
 def goes_back_side_by_side(wanted: Wanted, pod: AssessedPod) -> bool:
@@ -98,27 +99,31 @@ def _terminating_waves(wanted: Wanted, busy: list[AssessedPod]) -> int:
     return max(1, math.ceil(sleep / wave))
 
 
-def _retire_warm(standings: Standings, commands: list[Action]) -> list[SetWeight]:
+def _drain_kept_processes(rollout_states: RolloutStates, commands: list[Action]) -> list[SetWeight]:
     """Drains the old processes that were kept because no pod waited, as before a later step."""
     commanded = {each.pod.name for each in commands if isinstance(each, SetWeight | Promote)}
     return [
         SetWeight(pod, progress.id, progress.revision, 100, retire=True)
-        for pod, standing in standings
-        if standing is Standing.PROCESS_HELD
+        for pod, rollout_state in rollout_states
+        if rollout_state is RolloutState.AWAITING_PROMOTION
         and (progress := pod.progress)
         and weight_of(pod) == 100
         if not (progress.retired or progress.turn or pod.name in commanded)
     ]
 
 
-def _is_untried(standings: Standings) -> bool:
+def _is_fit_unproven(rollout_states: RolloutStates) -> bool:
     """Returns whether a pod has little room, and none has shown yet that the two processes fit."""
-    if count_switched(standings) or any(pod.state is PodState.HOLDING for pod in standings.pods):
+    if count_switched(rollout_states) or any(
+        pod.state is PodState.HOLDING for pod in rollout_states.pods
+    ):
         return False
-    return any(pod.has_tight_memory for pod, _ in standings)
+    return any(pod.has_tight_memory for pod, _ in rollout_states)
 
 
-def _limit_returns(surge: int, busy: list[AssessedPod], commands: list[Action]) -> list[Action]:
+def _limit_twin_returns(
+    surge: int, busy: list[AssessedPod], commands: list[Action]
+) -> list[Action]:
     """After its promotion, an app starts once more to leave its twin. Warm pods come first."""
     promoted = [each.pod for each in commands if isinstance(each, Promote) and each.pod.twin]
     promoted.sort(key=lambda pod: bool(pod.progress and pod.progress.retired))

@@ -26,14 +26,14 @@ def is_only_pod(wanted: Wanted) -> bool:
     """Returns whether no other pod can take turns with one, so that a load balancer may need a
     rolling update. With HotOnly it returns False, because the release would otherwise never
     complete."""
-    return len(wanted.staying_pods) < 2 and wanted.spec.strategy.may_roll
+    return len(wanted.active_pods) < 2 and wanted.spec.strategy.may_roll
 
 
 def grant_turns(wanted: Wanted, planned: Sequence[Action]) -> list[SetWeight]:
     """Lets as many waiting old processes stop as the workload's strategy allows. A pod that gets
     another command waits for the next plan, which knows that command's result."""
     # An agent cannot end its turn while its launcher is down, and no old process runs then.
-    live = (pod for pod in wanted.pods if pod.responds and not pod.is_ending)
+    live = (pod for pod in wanted.pods if pod.responds and not pod.is_shutting_down)
     pods = [(pod, pod.progress) for pod in live if pod.progress]
     waiting = [(pod, progress) for pod, progress in pods if progress.turn is Turn.AWAITED]
     if not waiting:

@@ -101,7 +101,11 @@ def next_defaults(
     if _predates_defaults(memory):
         return DefaultsStatus(since=format_time(now), scope=OciScope.PATH)
     known = replace(memory.defaults, since=memory.defaults.since or EPOCH)
-    own = [pod for pod in pods if pod.injected and not (pod.record.without_spec or pod.is_ending)]
+    own = [
+        pod
+        for pod in pods
+        if pod.injected and not (pod.record.without_spec or pod.is_shutting_down)
+    ]
     source = image_source(written.artifact)
     if _allows_whole_image(written.artifact) and source and source.scope is None:
         known = replace(known, is_folder=_is_folder(written, workload, memory, own))

@@ -77,7 +77,7 @@ def goes_before_image(seen: Observation, edit: Edit) -> bool:
 
 def _is_stuck(seen: Observation) -> bool:
     """If the stable version crashes with the edit, the rollout waits for the new one."""
-    return any(pod.keeps_crashing and not pod.is_ending for pod in seen.pods)
+    return any(pod.keeps_crashing and not pod.is_shutting_down for pod in seen.pods)
 
 
 def mark_outgoing(pods: tuple[AssessedPod, ...], revision: str) -> tuple[AssessedPod, ...]:
@@ -98,7 +98,7 @@ def replaces_pods(seen: Observation) -> bool:
 
 def are_all_pods_terminating(seen: Observation) -> bool:
     """Returns whether the workload asks for pods, and has none that stays."""
-    return bool(seen.workload.replicas) and all(pod.is_ending for pod in seen.pods)
+    return bool(seen.workload.replicas) and all(pod.is_shutting_down for pod in seen.pods)
 
 
 def known_template(seen: Observation) -> str:

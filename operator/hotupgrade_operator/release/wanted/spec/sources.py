@@ -37,7 +37,7 @@ from hotupgrade_operator.release.pods.sources import (
 )
 
 FIRST_PAUSE_SECONDS, MAX_PAUSE_SECONDS = 10.0, 300.0
-SILENT_SECONDS = 30.0  # until a spec fails for which no pod answers
+NO_RESPONSE_SECONDS = 30.0  # until a spec fails for which no pod answers
 START_SECONDS = 120.0  # a younger pod may be about to answer
 BOOT_POLL_SECONDS = 1.0
 TOKEN = "source."  # noqa: S105  (no secret)
@@ -196,7 +196,7 @@ def _resolution(
         if is_due or (why and is_rolling):
             text = f"a new pod will check {what}; a rolling update replaces the pods: {why}"
             return CheckingSource(text, token=token)
-        if starts or is_rolling or waited < SILENT_SECONDS:
+        if starts or is_rolling or waited < NO_RESPONSE_SECONDS:
             return CheckingSource(f"the next pod that answers checks {what}")
     advice = f"{why}; replace the pods (kubectl rollout restart)" if why else "no agent answers"
     return BadSource(

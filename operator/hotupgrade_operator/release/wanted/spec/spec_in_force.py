@@ -13,7 +13,7 @@ from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.image_source import follows_workload, with_digest
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.resolution import Invalid
-from hotupgrade_operator.release.wanted.injection import why_misled
+from hotupgrade_operator.release.wanted.injection import why_autoscaler_misreads
 from hotupgrade_operator.release.wanted.validation import (
     missing_workload,
     spec_problem,
@@ -46,7 +46,11 @@ def checked_spec(seen: Observation) -> tuple[HotUpgradeSpec, Invalid | None]:
         return spec, Invalid(SUPERSEDED, Reason.SUPERSEDED)
     if spec.autoscaling.mode is AutoscalingMode.HOLD and not seen.can_hold_autoscalers:
         return spec, Invalid(CANNOT_HOLD)
-    if spec.artifact and not follows_workload(spec.artifact) and (why := why_misled(seen)):
+    if (
+        spec.artifact
+        and not follows_workload(spec.artifact)
+        and (why := why_autoscaler_misreads(seen))
+    ):
         return spec, Invalid(f"spec.artifact needs pods with the agent, but {why}")
     if not seen.workload.found:
         return spec, Invalid(missing_workload(spec, seen.namespace), Reason.WORKLOAD_NOT_FOUND)

@@ -11,10 +11,10 @@ from hotupgrade_api.spec import Autoscaling, AutoscalingMode
 from hotupgrade_operator.admission.injection.inject import inject
 from hotupgrade_operator.features.autoscalers.misreadings import (
     PodSize,
-    foreseen_obstacles,
     misreadings,
     overlap_reading,
     pod_size,
+    predicted_obstacles,
     request_readers,
 )
 from hotupgrade_operator.features.autoscalers.resource_autoscaler import KINDS
@@ -179,7 +179,7 @@ def test_metric_of_the_apps_container_is_reported_once_the_app_moves_to_a_twin(k
 
 
 def of_overlap(*arguments, **more):
-    return reading(*arguments, **more).of_memory
+    return reading(*arguments, **more).memory_problem
 
 
 def reading(autoscaler, of_pods=None, *, start=0.02, mebibytes=15, was_misread=False, **spec):
@@ -198,7 +198,7 @@ def test_second_process_counts_if_it_adds_over_a_tenth_of_a_target(kind, part):
     assert reading(memory, start=20) == reading(memory, start=0)
     assert reading(cpu, start=None) == reading(cpu, start=0.5) == UNREAD_OVERLAP
     costly = reading(cpu, start=10.5)  # 700m for 15 s, and the target is a little over 350m
-    assert (costly.of_memory, costly.pods_for_start) == ("", pytest.approx(2, rel=0.05))
+    assert (costly.memory_problem, costly.pods_per_start) == ("", pytest.approx(2, rel=0.05))
     assert of_overlap(memory, mebibytes=40) == ""
     assert "web would take the memory of a second process" in of_overlap(memory, mebibytes=50)
 
@@ -221,17 +221,17 @@ def test_request_counts_unless_the_autoscaler_is_held_or_the_spec_asks_for_it():
 
 
 def test_manifest_shows_that_a_guaranteed_pod_gets_no_cpu_for_a_slow_start():
-    def foreseen(pod_spec, **spec):
+    def predicted(pod_spec, **spec):
         autoscalers = [*read(horizontal(metric("cpu", 70)))]
         wanted = msgspec.structs.replace(what(**spec).spec, resizes_by_default=True)
-        return foreseen_obstacles(autoscalers, wanted, size(pod_spec), stops_first=False)
+        return predicted_obstacles(autoscalers, wanted, size(pod_spec), stops_first=False)
 
-    (found,) = foreseen(guaranteed("4"))
+    (found,) = predicted(guaranteed("4"))
     assert (found.id, found.remedy) == ("cpu-limit", "set spec.autoscaling.mode to Hold")
     assert "if its start takes 12 s of CPU time" in found.message
-    assert not foreseen(guaranteed("4"), autoscaling=Autoscaling(mode=AutoscalingMode.HOLD))
+    assert not predicted(guaranteed("4"), autoscaling=Autoscaling(mode=AutoscalingMode.HOLD))
     sidecar = PROXY | {"resources": {"requests": {"cpu": "100m"}}}
-    assert not foreseen(beside(guaranteed("4"), sidecar))
+    assert not predicted(beside(guaranteed("4"), sidecar))
 
 
 def test_memory_that_was_too_much_must_fall_clearly():
@@ -259,7 +259,7 @@ def test_written_mode_allows_a_second_process(mode):
     autoscaling = Autoscaling(mode=mode)
     both = horizontal(metric("cpu", 70), metric("memory", 80))
     found = reading(both, start=20, mebibytes=400, autoscaling=autoscaling)
-    assert (found.of_memory, found.pods_for_start) == ("", 0)
+    assert (found.memory_problem, found.pods_per_start) == ("", 0)
 
 
 def test_target_that_cannot_be_rounded_closely_is_accepted():

@@ -8,7 +8,7 @@ import pytest
 from hotupgrade_api.resource_status import FailedPod, HotUpgradeStatus, RememberedStatus
 from hotupgrade_api.upgrade_record import UpgradeRecord
 from hotupgrade_operator import release
-from hotupgrade_operator.release.model.causes import Why
+from hotupgrade_operator.release.model.causes import Cause
 from hotupgrade_operator.release.model.memory import Memory
 from tests.worlds.world import GOOD, world
 
@@ -71,5 +71,5 @@ def test_facts_are_taken_from_the_report():
     assert memory.last_stable_image == "app:2"
     assert memory.images_since_stable == (("app:4", "4"), ("app:3", "3"))
     assert memory.unproven_images == {"app:1", "app:3", "app:4"}
-    assert memory.hold_obstacles == {"app:4": Why("", "why")}
+    assert memory.hold_obstacles == {"app:4": Cause("", "why")}
     assert (memory.unreachable_since, memory.not_injected_since) == ({"a": "1"}, {"b": "2"})

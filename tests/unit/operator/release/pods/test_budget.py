@@ -12,7 +12,12 @@ from hotupgrade_operator.release.pods.budget import Budget
 from tests.worlds.followed_image import FOLLOWS
 from tests.worlds.stopping_world import CLAIMS, stopping
 
-HAS_PROCESS = (PodHealth.SILENT, PodHealth.WITHDRAWING, PodHealth.WARMING_UP, PodHealth.AVAILABLE)
+HAS_PROCESS = (
+    PodHealth.UNRESPONSIVE,
+    PodHealth.WITHDRAWING,
+    PodHealth.WARMING_UP,
+    PodHealth.AVAILABLE,
+)
 
 
 def pods(*healths):

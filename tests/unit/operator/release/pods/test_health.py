@@ -19,8 +19,8 @@ def ago(seconds):
 @pytest.mark.parametrize(
     ("fields", "health"),
     [
-        ({"terminating": True, "crash_looping": True}, PodHealth.ENDING),
-        ({"ready": False, "node_is_lost": True}, PodHealth.LOST),
+        ({"terminating": True, "crash_looping": True}, PodHealth.SHUTTING_DOWN),
+        ({"ready": False, "node_is_lost": True}, PodHealth.NODE_LOST),
         (EXITS, PodHealth.CRASHING),
         ({**EXITS, "is_between_crashes": True}, PodHealth.UNREADY),
         ({"ready": False, "readiness_changed": ago(19)}, PodHealth.BRIEFLY_UNREADY),
@@ -37,7 +37,7 @@ def test_health(fields, health):
 
 
 @pytest.mark.parametrize(
-    ("injected", "health"), [(True, PodHealth.SILENT), (False, PodHealth.AVAILABLE)]
+    ("injected", "health"), [(True, PodHealth.UNRESPONSIVE), (False, PodHealth.AVAILABLE)]
 )
 def test_only_its_agent_can_tell_that_a_pod_which_may_have_stopped_serves(injected, health):
     pod = PodObservation("web-0", "uid", injected=injected)

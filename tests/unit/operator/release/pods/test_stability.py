@@ -9,13 +9,13 @@ from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import revision_of
 from hotupgrade_api.strategy import Step, Strategy
 from hotupgrade_operator.release.model.memory import Memory
+from hotupgrade_operator.release.pods.rollout_state import RolloutState, RolloutStates
 from hotupgrade_operator.release.pods.stability import is_stable
-from hotupgrade_operator.release.pods.standing import Standing, Standings
 from tests.worlds.world import GOOD, World, pod, world
 
 BEGUN = HotUpgradeStatus(upgrade_started_at="2026-01-01T00:00:00Z")
 BEFORE, AFTER = "2025-12-31T23:59:59Z", "2026-01-01T00:00:01Z"
-DONE, ON_ITS_WAY = Standing.DONE, Standing.RUNNING
+DONE, ON_ITS_WAY = RolloutState.DONE, RolloutState.RUNNING
 
 
 @pytest.mark.parametrize(
@@ -25,19 +25,19 @@ DONE, ON_ITS_WAY = Standing.DONE, Standing.RUNNING
         ([(BEFORE, DONE)], True),
         ([(BEFORE, DONE), (BEFORE, ON_ITS_WAY)], False),
         ([(BEFORE, DONE), (BEFORE, DONE), (AFTER, ON_ITS_WAY)], True),
-        ([(BEFORE, DONE), (BEFORE, DONE), (AFTER, Standing.UNREACHABLE)], True),
-        ([(BEFORE, DONE), (BEFORE, DONE), (AFTER, Standing.FAILED)], False),
-        ([(BEFORE, DONE), (BEFORE, DONE), (AFTER, Standing.BOOTED)], False),
+        ([(BEFORE, DONE), (BEFORE, DONE), (AFTER, RolloutState.UNREACHABLE)], True),
+        ([(BEFORE, DONE), (BEFORE, DONE), (AFTER, RolloutState.FAILED)], False),
+        ([(BEFORE, DONE), (BEFORE, DONE), (AFTER, RolloutState.BOOTED)], False),
         ([(BEFORE, DONE), (AFTER, ON_ITS_WAY)], False),  # one pod is little for a whole fleet
         ([(AFTER, DONE), (AFTER, DONE), (AFTER, ON_ITS_WAY)], True),
-        ([(BEFORE, Standing.ABSENT), (BEFORE, DONE)], True),
-        ([(BEFORE, Standing.ABSENT)], False),
+        ([(BEFORE, RolloutState.ABSENT), (BEFORE, DONE)], True),
+        ([(BEFORE, RolloutState.ABSENT)], False),
     ],
 )
 def test_revision_is_stable_if_every_old_pod_and_most_pods_run_it(
-    pods: list[tuple[str, Standing]], proven: bool
+    pods: list[tuple[str, RolloutState]], proven: bool
 ) -> None:
-    found = Standings(
+    found = RolloutStates(
         (msgspec.structs.replace(pod("web"), created=created), where) for created, where in pods
     )
     wanted = world(None).wanted.using_memory(Memory.of(BEGUN))

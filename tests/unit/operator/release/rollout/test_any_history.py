@@ -166,9 +166,9 @@ class Histories(RuleBasedStateMachine):
                 forward = action.target.revision != status.stable_revision
                 assert not (seen.spec.paused and forward)
         first_step = seen.spec.strategy.steps == CANARY and not self.promoted
-        begun = [a for a in made.actions if isinstance(a, StartUpgrade) and a.hold]
+        begun = [a for a in made.actions if isinstance(a, StartUpgrade) and a.awaits_promotion]
         if first_step and begun:
-            assert made.standings.number(*STARTED) + len(begun) == 1
+            assert made.rollout_states.number(*STARTED) + len(begun) == 1
 
     @invariant()
     def no_agent_is_told_the_same_twice(self) -> None:

@@ -55,8 +55,8 @@ def test_release_rolls_at_once_if_two_processes_do_not_fit(status, rolls):
 @pytest.mark.parametrize("size", [7, 60, 89, 90, 150, 243, 244, 5000])
 def test_resize_asks_for_the_least_limit_that_leaves_the_new_process_the_written_one(size):
     room = headroom_of(launcher(size * 2, size, size, size))
-    enlarged = replace(room, limit=room.enough)
-    assert enlarged.room >= room.limit > replace(room, limit=room.enough - 2 * MIB).room
+    enlarged = replace(room, limit=room.needed_limit)
+    assert enlarged.room >= room.limit > replace(room, limit=room.needed_limit - 2 * MIB).room
 
 
 @pytest.mark.parametrize("kind", [StrategyType.HOT_IF_POSSIBLE, StrategyType.HOT_ONLY])

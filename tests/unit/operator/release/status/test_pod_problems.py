@@ -17,8 +17,8 @@ from hotupgrade_operator.features.plan import make_plan
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.release.model.actions import Adopt, PodAction, PushTrust, StartUpgrade
+from hotupgrade_operator.release.pods.rollout_state import RolloutState
 from hotupgrade_operator.release.pods.stability import START_SECONDS
-from hotupgrade_operator.release.pods.standing import Standing
 from hotupgrade_operator.release.rollout.actions import pod_commands
 from hotupgrade_operator.release.rollout.outcome.settle import settle
 from hotupgrade_operator.release.status.describe import describe
@@ -72,7 +72,7 @@ def test_restart_of_a_container_between_releases_is_no_upgrade() -> None:
     agent = msgspec.structs.replace(restarting.agent, launcher=None)
     w.put(msgspec.structs.replace(restarting, agent=agent, ready=False))
     made = make_plan(w.wanted)
-    assert made.standings.number(Standing.DONE) == len(w.seen.pods)
+    assert made.rollout_states.number(RolloutState.DONE) == len(w.seen.pods)
     assert not any(isinstance(each, StartUpgrade) for each in made.actions)
 
 

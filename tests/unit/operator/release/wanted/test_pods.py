@@ -15,11 +15,14 @@ RECORD = InjectionRecord(container="web", handoff=Handoff())
 @pytest.mark.parametrize(
     ("edit", "changed"),
     [
-        ({"container": "other"}, {"injected", "agent", "outdated", "lacks"}),
-        ({"handoff": {"stopSignal": "SIGUSR1"}}, {"outdated_settings", "lacks"}),
-        ({"handoff": {"mode": "Activation"}}, {"incapable"}),
-        ({"newPods": {"onFetchFailure": "BootImage"}}, {"booted"}),
-        ({"artifact": {**ARTIFACT, "secretRef": {"name": "login"}}}, {"incapable", "lacks"}),
+        ({"container": "other"}, {"injected", "agent", "no_launcher_reason", "missing_from_spec"}),
+        ({"handoff": {"stopSignal": "SIGUSR1"}}, {"outdated_settings", "missing_from_spec"}),
+        ({"handoff": {"mode": "Activation"}}, {"incapable_reason"}),
+        ({"newPods": {"onFetchFailure": "BootImage"}}, {"started_with"}),
+        (
+            {"artifact": {**ARTIFACT, "secretRef": {"name": "login"}}},
+            {"incapable_reason", "missing_from_spec"},
+        ),
         ({"artifact": ARTIFACT}, set()),
     ],
 )

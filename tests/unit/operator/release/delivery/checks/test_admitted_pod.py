@@ -184,7 +184,7 @@ def test_pod_of_a_stateful_set_has_its_claims_and_is_not_injected():
     ],
 )
 def test_kernels(kernels, alone, counts):
-    found = delivery(replace(facts(kernels=frozenset(kernels), replicas=4), alone=alone))
+    found = delivery(replace(facts(kernels=frozenset(kernels), replicas=4), no_overlap=alone))
     assert (len(found.obstacles), len(found.warnings)) == counts
 
 

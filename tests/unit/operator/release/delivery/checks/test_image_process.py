@@ -248,7 +248,7 @@ def test_the_status_keeps_few_images():
 
 
 def injected(config, **app):
-    view = ImageView(enabled=True, configs=(config,), of_enable=FIRST)
+    view = ImageView(enabled=True, configs=(config,), config_at_enable=FIRST)
     what = Injection("u", spec(FOLLOWS, command=list(COMMAND)), BootConfig(), "", "", images=view)
     return inject({"spec": {"containers": [{"name": "web", "image": "app:2", **app}]}}, what)
 

@@ -27,10 +27,10 @@ from hotupgrade_operator.release.delivery.hot.image_check import (
     needs_check_pod,
     unused_checks,
 )
-from hotupgrade_operator.release.delivery.plan_so_far import PlanSoFar
+from hotupgrade_operator.release.delivery.partial_plan import PartialPlan
 from hotupgrade_operator.release.model.actions import ChangeImage, CheckImage
 from hotupgrade_operator.release.model.image_view import ImageView
-from hotupgrade_operator.release.pods.standing import Standing, Standings
+from hotupgrade_operator.release.pods.rollout_state import RolloutState, RolloutStates
 from hotupgrade_operator.release.status.waits import with_cause
 from hotupgrade_operator.release.wanted.find import find_wanted
 from tests.worlds.image_world import digest
@@ -152,7 +152,7 @@ def test_check_that_has_just_resolved_the_tag_is_not_repeated(age, changes, serv
     w.go_on(first, PodState.STARTING)
     w.happen(first, NeedsImage(Role.APP, asks=True))
     pod = changed(w.wanted.pods[0], image_containers=(check,))
-    so_far = PlanSoFar(w.wanted.target, Standings([(pod, Standing.RUNNING)]), ())
+    partial_plan = PartialPlan(w.wanted.target, RolloutStates([(pod, RolloutState.RUNNING)]), ())
     assert whole_image.is_checked(w.wanted, pod) == serves
-    planned = [type(each) for each in whole_image.actions(w.wanted, so_far)]
+    planned = [type(each) for each in whole_image.actions(w.wanted, partial_plan)]
     assert planned == [ChangeImage if serves else CheckImage]

@@ -29,7 +29,7 @@ from hotupgrade_operator.release.model.actions import (
     InspectImage,
     StartUpgrade,
 )
-from hotupgrade_operator.release.model.delivery import Cause
+from hotupgrade_operator.release.model.delivery import FallbackReason
 from hotupgrade_operator.release.model.image_view import ImageView
 from tests.worlds.admitted_pods import what
 from tests.worlds.examples import facts_of, spec
@@ -155,7 +155,9 @@ WAYS = {
 def test_way(case):
     fields, way = WAYS[case]
     found = delivery(facts_of(spec(FOLLOWS, container="web"), read(release("app:1", **fields))))
-    rolls = [each.message for each in found.obstacles if each.cause is not Cause.NO_OVERLAP]
+    rolls = [
+        each.message for each in found.obstacles if each.reason is not FallbackReason.NO_OVERLAP
+    ]
     assert way == ("rolls" if rolls else "overlaps" if found.may_overlap else "stops")
     assert not rolls or case in rolls[0]
 

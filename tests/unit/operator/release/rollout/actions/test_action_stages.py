@@ -67,7 +67,7 @@ def test_plan_says_whether_a_check_gets_a_pod(may_create_pods):
     seen = replace(WANTED.seen, stored_images=ImageView(enabled=may_create_pods))
     stops_first = msgspec.structs.replace(FIRST, record=InjectionRecord(stop_first=True))
     (check,) = sort_into_stages(replace(WANTED, seen=seen), [CheckImage(stops_first, "c", "app:2")])
-    assert check.beside == may_create_pods
+    assert check.in_own_pod == may_create_pods
 
 
 def test_deletion_of_a_stuck_pod_does_not_count_in_the_series_of_replacements():

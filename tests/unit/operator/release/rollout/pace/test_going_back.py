@@ -27,7 +27,11 @@ def after(*artifacts) -> World:
 
 def starts(w: World) -> list[bool]:
     """Of each upgrade that starts now: whether it is held."""
-    return [action.hold for action in w.reconcile().actions if isinstance(action, StartUpgrade)]
+    return [
+        action.awaits_promotion
+        for action in w.reconcile().actions
+        if isinstance(action, StartUpgrade)
+    ]
 
 
 @pytest.mark.parametrize("artifact", [GOOD, None])

@@ -18,10 +18,10 @@ from tests.worlds.world import GOOD, NOW, world
 EARLY = Strategy(early_start=EarlyStart())
 
 
-def autoscaled(pods_for_start, surge=1, strategy=EARLY, **more):
+def autoscaled(pods_per_start, surge=1, strategy=EARLY, **more):
     w = world(GOOD, strategy=strategy, **more)
     workload = read_spec({"strategy": {"rollingUpdate": {"maxSurge": surge}}})
-    w.seen = replace(w.seen, workload=workload, overlap_reading=OverlapReading("", pods_for_start))
+    w.seen = replace(w.seen, workload=workload, overlap_reading=OverlapReading("", pods_per_start))
     return w
 
 
@@ -43,13 +43,13 @@ def starts_by_window(w, seconds=120):
 
 
 @pytest.mark.parametrize(
-    ("pods_for_start", "surge", "starts"),
+    ("pods_per_start", "surge", "starts"),
     [(0, 1, [4]), (0.25, 1, [4]), (0.3, 1, [3, 1]), (0.9, "50%", [2, 2]), (7, 1, [1, 1, 1, 1])],
 )
 def test_starts_of_one_window_amount_to_max_surge_but_one_always_goes(
-    pods_for_start, surge, starts
+    pods_per_start, surge, starts
 ):
-    w = autoscaled(pods_for_start, surge)
+    w = autoscaled(pods_per_start, surge)
     assert starts_by_window(w) == starts
     w.settle()
     assert (w.rolls, w.condition("Ready")) == ([], ("True", "Upgraded"))

@@ -93,7 +93,7 @@ def test_pod_created_after_the_upgrade_gets_the_stable_revision_without_steps() 
     born = msgspec.structs.replace(world(GOOD, pods=1).seen.pods[0], name="web-9", uid="web-9")
     w.seen = replace(w.seen, pods=(*w.seen.pods, born))
     (start,) = (a for a in w.reconcile().actions if isinstance(a, StartUpgrade))
-    assert (start.pod.name, start.hold) == ("web-9", False)
+    assert (start.pod.name, start.awaits_promotion) == ("web-9", False)
 
 
 @pytest.mark.parametrize("is_aborted", [False, True])

@@ -24,7 +24,7 @@ from hotupgrade_operator.features.analysis.evaluation import Outcome
 from hotupgrade_operator.release.model.actions import Promote, SetWeight
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.wanted import AssessedPod
-from hotupgrade_operator.release.pods.standing import Standing, Standings
+from hotupgrade_operator.release.pods.rollout_state import RolloutState, RolloutStates
 from hotupgrade_operator.release.rollout.pace.traffic import proven_ports
 from hotupgrade_operator.release.status.events import cut_message
 from tests.worlds.analysed_upgrade import ERRORS, FOREVER, INTERVAL, MEASURE, WINDOW, watched
@@ -139,8 +139,9 @@ def test_proof_in_one_healthy_pod_is_sent_to_all(ready, ports):
     report(w, proven_ports=[80])
     pods = w.world.seen.pods
     assessed = [
-        (replace(AssessedPod(*astuple(p)), ready=ready), Standing.PROCESS_HELD) for p in pods
+        (replace(AssessedPod(*astuple(p)), ready=ready), RolloutState.AWAITING_PROMOTION)
+        for p in pods
     ]
-    assert proven_ports(Target(pods[0].progress.revision), Standings(assessed)) == ports
+    assert proven_ports(Target(pods[0].progress.revision), RolloutStates(assessed)) == ports
     w.run(2 * WINDOW)
     assert [a.proven_ports for a in w.actions if isinstance(a, Promote)] == [(80,)] * 4

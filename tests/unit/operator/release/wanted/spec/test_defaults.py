@@ -214,7 +214,7 @@ def test_scope_stays_while_the_workload_is_unknown():
     [
         (WEB, {}, Way.ROLLING),
         (RECREATED, {}, Way.STOP_FIRST),
-        (WEB, {"alone": NO_LISTENER}, Way.STOP_FIRST),
+        (WEB, {"no_overlap": NO_LISTENER}, Way.STOP_FIRST),
         (WEB, {"identity_sign": "the Kubernetes API"}, Way.STOP_FIRST),
     ],
 )

@@ -47,48 +47,48 @@ RELEASE_TAG = re.compile(r".*(\d+\.\d+\.\d+|[0-9a-f]{7,}|\d{6,}|[A-Za-z][-_.]?\d
 
 
 @dataclass(frozen=True)
-class Predicted(Finding):
+class Prediction(Finding):
     words: str = ""  # more exact than those of its ID
 
 
-def predict_for_pods(facts: Facts, handler: str = "") -> Iterator[Predicted]:
+def predict_for_pods(facts: Facts, handler: str = "") -> Iterator[Prediction]:
     """Finds what running pods would show. `handler` is that of their RuntimeClass, if known."""
     name = facts.pod.runtime_class_name
     if GVISOR.search(handler or name):
         why = f"is {name}, and gVisor lacks the seccomp listener that the launcher needs"
         field = f"{POD_SPEC}.runtimeClassName"
-        yield Predicted(field, why, id=CauseId.NOT_CAPABLE, words="it runs in gVisor")
+        yield Prediction(field, why, id=CauseId.NOT_CAPABLE, words="it runs in gVisor")
     yield from _injectors(facts)
 
 
-def predict_without_inspection(facts: Facts) -> Iterator[Predicted]:
+def predict_without_inspection(facts: Facts) -> Iterator[Prediction]:
     """Finds what a named file meets if the chart lacks images.enabled."""
     if facts.spec.artifact and not image_source(facts.spec.artifact):
         images = ImageFacts(NO_IMAGES, facts.spec, facts.workload, ())
         if why := suspected_stop_signal(images):
             fact, _, remedy = why.partition("; ")
-            yield Predicted("", fact, remedy, id=CauseId.UNKNOWN_STOP_SIGNAL)
+            yield Prediction("", fact, remedy, id=CauseId.UNKNOWN_STOP_SIGNAL)
 
 
-def predict_for_next_image(facts: Facts) -> Iterator[Predicted]:
+def predict_for_next_image(facts: Facts) -> Iterator[Prediction]:
     """Finds what the next release of a followed image would meet, except in its labels."""
     for check in (_not_held, _only_on_nodes, _script_in_volume, _repeated_version):
         yield from check(facts)
 
 
-def unlisted_labels(facts: Facts, listed: Collection[str]) -> Iterator[Predicted]:
+def unlisted_labels(facts: Facts, listed: Collection[str]) -> Iterator[Prediction]:
     """`listed` are the chart's images.versionLabels."""
     for key, found in labels_with_version(facts).items():
         if key not in (*HARMLESS_LABELS, *listed):
             yield found
 
 
-def labels_with_version(facts: Facts) -> dict[str, Predicted]:
+def labels_with_version(facts: Facts) -> dict[str, Prediction]:
     """Returns the labels that have the image's tag, each with what holds unless it is listed."""
     labels, (has_tag, why) = facts.workload.spec.template.metadata.labels, _search_for_tag(facts)
     remedy = "add its key to images.versionLabels in the chart of hotupgrade"
     return {
-        key: Predicted(
+        key: Prediction(
             f"spec.template.metadata.labels[{key}]",
             why,
             remedy,
@@ -100,11 +100,11 @@ def labels_with_version(facts: Facts) -> dict[str, Predicted]:
     }
 
 
-def _injectors(facts: Facts) -> Iterator[Predicted]:
+def _injectors(facts: Facts) -> Iterator[Prediction]:
     for field, program in _injected_by(facts.workload.spec.template, facts.app):
         why = f"makes the webhook of {program} prepare the app's container, only in a new pod"
         words = f"{program} prepares each new pod"
-        yield Predicted(field, why, id=CauseId.WEBHOOK_AT_START, words=words)
+        yield Prediction(field, why, id=CauseId.WEBHOOK_AT_START, words=words)
 
 
 def _injected_by(template: Template, app: Container) -> Iterator[tuple[str, str]]:
@@ -131,17 +131,17 @@ def _injected_by(template: Template, app: Container) -> Iterator[tuple[str, str]
             yield f"{field}[{key}]", "OpenTelemetry"
 
 
-def _not_held(facts: Facts) -> Iterator[Predicted]:
+def _not_held(facts: Facts) -> Iterator[Prediction]:
     workload = facts.workload
     if workload.unrollable and workload.spec.update_strategy.type != "OnDelete":
         why, remedy = f"no release is held: {workload.unrollable}", "use the HotUpgrade's steps"
-        yield Predicted("", why, remedy, id=CauseId.ROLLOUT_PAUSED)
+        yield Prediction("", why, remedy, id=CauseId.ROLLOUT_PAUSED)
     if workload.spec.replicas == 0:
         why = "is 0, so a release finds no pod to keep"
-        yield Predicted("spec.replicas", why, warning=True, id=CauseId.NO_RUNNING_POD)
+        yield Prediction("spec.replicas", why, warning=True, id=CauseId.NO_RUNNING_POD)
 
 
-def _only_on_nodes(facts: Facts) -> Iterator[Predicted]:
+def _only_on_nodes(facts: Facts) -> Iterator[Prediction]:
     """A running pod asks the registry what a tag names, whatever the app's policy is."""
     app = facts.app
     if app.image_pull_policy == "Never" and "@" not in app.image:
@@ -150,12 +150,12 @@ def _only_on_nodes(facts: Facts) -> Iterator[Predicted]:
             "push it, and remove the policy",
         )
         field = f"{app.path}.imagePullPolicy"
-        yield Predicted(
+        yield Prediction(
             field, why, remedy, id=CauseId.CANNOT_PULL, words="imagePullPolicy is Never"
         )
 
 
-def _script_in_volume(facts: Facts) -> Iterator[Predicted]:
+def _script_in_volume(facts: Facts) -> Iterator[Prediction]:
     """As findOldPaths of the launcher's imagediff."""
     command = (*(facts.app.command or facts.spec.command), *facts.app.args)
     words = [*command[:1], *re.findall(r"[\w./-]+", " ".join(command[1:]))]
@@ -167,7 +167,7 @@ def _script_in_volume(facts: Facts) -> Iterator[Predicted]:
         if is_script and any(map(PurePosixPath(word).is_relative_to, mounts)):
             why = f"starts {word} in a volume, which cannot be searched for paths of the old files"
             short = "it starts a script in a volume"
-            yield Predicted(
+            yield Prediction(
                 facts.app.path, why, "use scope Image", False, CauseId.IMAGE_DIFFERS, short
             )
             return
@@ -193,7 +193,7 @@ def _fixed_values(facts: Facts) -> Iterator[tuple[str, str]]:
             yield f"spec.template.metadata.annotations[{key}]", text
 
 
-def _repeated_version(facts: Facts) -> Iterator[Predicted]:
+def _repeated_version(facts: Facts) -> Iterator[Prediction]:
     """A release changes each place that has the app's image or tag, and only some come hot."""
     app, (has_tag, why) = facts.app, _search_for_tag(facts)
     for each in facts.pod.containers:
@@ -201,13 +201,13 @@ def _repeated_version(facts: Facts) -> Iterator[Predicted]:
             text = "is the app's, and only a new pod gets it"
             remedy = "give it an image of its own, if it need not change with the app"
             words = "a sidecar has the app's image"
-            yield Predicted(
+            yield Prediction(
                 f"{each.path}.image", text, remedy, False, CauseId.TEMPLATE_CHANGED, words
             )
     for field, text in _fixed_values(facts) if has_tag else ():
         if has_tag and has_tag(text):
             words, remedy = "its template repeats the version", "remove the version there"
-            yield Predicted(field, why, remedy, id=CauseId.TEMPLATE_CHANGED, words=words)
+            yield Prediction(field, why, remedy, id=CauseId.TEMPLATE_CHANGED, words=words)
 
 
 def _search_for_tag(facts: Facts) -> tuple[Callable[[str], object] | None, str]:

@@ -27,20 +27,22 @@ UNFETCHED = (PodState.IDLE, PodState.FETCHING)
 SHORTAGES = (FailureReason.MEMORY_HEADROOM, FailureReason.RESOURCE_SHORTAGE)
 
 
-class Standing(Enum):
+class RolloutState(Enum):
     """The values are reasons and labels of metrics, so they stay when a member is renamed."""
 
     ABSENT = "Absent"  # it is starting, terminating or skipped, so there is nothing to do
     NOT_INJECTED = "NotInjected"
     UNREACHABLE = "AgentUnreachable"
     NOT_CAPABLE = "NotHotCapable"
-    # Only `reported_standing` returns this: the pod waits, and has not started the revision that it
+    # Only `reported_state` returns this: the pod waits, and has not started the revision that it
     # committed.
     SUPERSEDED = "Superseded"
     OTHER = "OtherUpgrade"  # an upgrade to another revision is under way
     WAITING = "Waiting"  # it can start
     RUNNING = "Running"
-    PROCESS_HELD = "Held"  # the new process is healthy, and waits with its weight for a promotion
+    AWAITING_PROMOTION = (
+        "Held"  # the new process is healthy, and waits with its weight for a promotion
+    )
     BOOTED = "Booted"  # it started with the revision, and is not ready or does not run its file
     REPLACED = "Replaced"  # it was created with a rejected image, so it has no hot way back
     FAILED = "Failed"
@@ -48,35 +50,35 @@ class Standing(Enum):
 
 
 REPORTED = tuple(
-    each for each in Standing if each is not Standing.REPLACED
-)  # see `reported_standing`
-IN_FLIGHT = (Standing.RUNNING, Standing.PROCESS_HELD, Standing.OTHER)
-SERVING = (Standing.DONE, Standing.PROCESS_HELD)
-FINISHED = (Standing.ABSENT, Standing.DONE)
+    each for each in RolloutState if each is not RolloutState.REPLACED
+)  # see `reported_state`
+IN_FLIGHT = (RolloutState.RUNNING, RolloutState.AWAITING_PROMOTION, RolloutState.OTHER)
+SERVING = (RolloutState.DONE, RolloutState.AWAITING_PROMOTION)
+FINISHED = (RolloutState.ABSENT, RolloutState.DONE)
 # An upgrade to the revision needs no artifact in these pods.
-NEEDS_NO_ARTIFACT = (Standing.DONE, Standing.BOOTED, Standing.OTHER)
+NEEDS_NO_ARTIFACT = (RolloutState.DONE, RolloutState.BOOTED, RolloutState.OTHER)
 
 
-class Standings(tuple[tuple[AssessedPod, Standing], ...]):
-    """Has each pod with its standing. Every selection keeps their order."""
+class RolloutStates(tuple[tuple[AssessedPod, RolloutState], ...]):
+    """Has each pod with its state. Every selection keeps their order."""
 
-    def at(self, *kinds: Standing) -> list[AssessedPod]:
-        return [pod for pod, standing in self if standing in kinds]
+    def at(self, *kinds: RolloutState) -> list[AssessedPod]:
+        return [pod for pod, rollout_state in self if rollout_state in kinds]
 
-    def without(self, *kinds: Standing) -> Standings:
-        return Standings(each for each in self if each[1] not in kinds)
+    def without(self, *kinds: RolloutState) -> RolloutStates:
+        return RolloutStates(each for each in self if each[1] not in kinds)
 
-    def where(self, applies: Callable[[AssessedPod], object]) -> Standings:
-        return Standings(each for each in self if applies(each[0]))
+    def where(self, applies: Callable[[AssessedPod], object]) -> RolloutStates:
+        return RolloutStates(each for each in self if applies(each[0]))
 
-    def upgrades(self, *kinds: Standing) -> list[tuple[AssessedPod, Progress]]:
+    def upgrades(self, *kinds: RolloutState) -> list[tuple[AssessedPod, Progress]]:
         """Returns these pods with their last upgrade, if they have one."""
         return [(pod, pod.progress) for pod in self.at(*kinds) if pod.progress]
 
-    def number(self, *kinds: Standing) -> int:
+    def number(self, *kinds: RolloutState) -> int:
         return sum(map(self._kinds.count, kinds))
 
-    def has(self, *kinds: Standing) -> bool:
+    def has(self, *kinds: RolloutState) -> bool:
         return any(kind in self._kinds for kind in kinds)
 
     @cached_property
@@ -86,11 +88,11 @@ class Standings(tuple[tuple[AssessedPod, Standing], ...]):
     @cached_property
     def present(self) -> list[AssessedPod]:
         """The pods that are not starting, terminating or skipped."""
-        return self.without(Standing.ABSENT).pods
+        return self.without(RolloutState.ABSENT).pods
 
     @cached_property  # a plan counts many times
-    def _kinds(self) -> list[Standing]:
-        return [standing for _, standing in self]
+    def _kinds(self) -> list[RolloutState]:
+        return [rollout_state for _, rollout_state in self]
 
 
 class Attempt(msgspec.Struct, frozen=True, dict=True):
@@ -160,22 +162,22 @@ class Attempt(msgspec.Struct, frozen=True, dict=True):
         return int(tries) + 1 if f"{prefix}.0" == self.command_id() and tries.isdecimal() else 0
 
 
-def find_standings(wanted: Wanted, target: Target) -> Standings:
+def find_rollout_states(wanted: Wanted, target: Target) -> RolloutStates:
     """On the way forward, every pod goes to the same target."""
     attempt = Attempt(wanted, target)
-    return Standings((pod, _forward_standing(pod, attempt)) for pod in wanted.pods)
+    return RolloutStates((pod, _forward_state(pod, attempt)) for pod in wanted.pods)
 
 
-def find_rollback_standings(wanted: Wanted, replaced: Collection[str] = ()) -> Standings:
+def find_rollback_states(wanted: Wanted, replaced: Collection[str] = ()) -> RolloutStates:
     """On the way back, each pod goes to the stable target for its image. `replaced` names the pods
     that were created with the rejected one."""
     attempts = {each.revision: Attempt(wanted, each) for each in (IMAGE, stable(wanted.memory))}
 
-    def standing(pod: AssessedPod) -> Standing:
+    def rollout_state(pod: AssessedPod) -> RolloutState:
         attempt = attempts[stable_target(wanted.memory, pod).revision]
-        return Standing.REPLACED if pod.name in replaced else _standing(pod, attempt)
+        return RolloutState.REPLACED if pod.name in replaced else _rollout_state(pod, attempt)
 
-    return Standings((pod, standing(pod)) for pod in wanted.pods)
+    return RolloutStates((pod, rollout_state(pod)) for pod in wanted.pods)
 
 
 def stable_target(memory: Memory, pod: AssessedPod) -> Target:
@@ -188,16 +190,20 @@ def stable_target(memory: Memory, pod: AssessedPod) -> Target:
     return target
 
 
-def _forward_standing(pod: AssessedPod, attempt: Attempt) -> Standing:
+def _forward_state(pod: AssessedPod, attempt: Attempt) -> RolloutState:
     """A pod that booted the stable revision is done, ready or not, unless a stop took it down."""
-    found, wanted = _standing(pod, attempt), attempt.wanted
-    if found is Standing.PROCESS_HELD and wanted.spec.strategy.switches_in_waves and not pod.weight:
-        return Standing.RUNNING  # it waits for its wave, and does not serve yet
-    has_booted = found is Standing.BOOTED or (
-        found is Standing.UNREACHABLE and _restarts_between_releases(pod, attempt)
+    found, wanted = _rollout_state(pod, attempt), attempt.wanted
+    if (
+        found is RolloutState.AWAITING_PROMOTION
+        and wanted.spec.strategy.switches_in_waves
+        and not pod.weight
+    ):
+        return RolloutState.RUNNING  # it waits for its wave, and does not serve yet
+    has_booted = found is RolloutState.BOOTED or (
+        found is RolloutState.UNREACHABLE and _restarts_between_releases(pod, attempt)
     )
     if has_booted and attempt.is_stable and not _is_unready_by_stop(wanted, pod):
-        return Standing.DONE
+        return RolloutState.DONE
     return found
 
 
@@ -232,43 +238,55 @@ def _is_unready_by_stop(wanted: Wanted, pod: AssessedPod) -> bool:
     return pod.stop.permit is not Permit.STAGE or not is_before(pod.unready_since, began)
 
 
-def _standing(pod: AssessedPod, attempt: Attempt) -> Standing:
+def _rollout_state(pod: AssessedPod, attempt: Attempt) -> RolloutState:
     """If the target's artifact is unknown, only pods that ran the revision before can go back to
     it."""
-    found, target = _observed_standing(pod, attempt), attempt.target
+    found, target = _observed_state(pod, attempt), attempt.target
     is_own = program_of(target.revision) == IMAGE_REVISION
     if target.artifact or is_own or found in NEEDS_NO_ARTIFACT:
         return found
     last = pod.progress
     ran_before = last is not None and target.revision in (last.previous_revision, last.revision)
-    return found if ran_before else Standing.ABSENT
+    return found if ran_before else RolloutState.ABSENT
 
 
-def _observed_standing(pod: AssessedPod, attempt: Attempt) -> Standing:
+def _observed_state(pod: AssessedPod, attempt: Attempt) -> RolloutState:
     revision, image, agent = attempt.target.revision, attempt.target.image, pod.agent
-    if pod.is_ending or pod.is_skipped:
-        return Standing.ABSENT
+    if pod.is_shutting_down or pod.is_skipped:
+        return RolloutState.ABSENT
     if not (pod.runs or pod.needs_replacement):
-        return Standing.NOT_CAPABLE if _init_runs_other_version(pod, attempt) else Standing.ABSENT
+        return (
+            RolloutState.NOT_CAPABLE
+            if _init_runs_other_version(pod, attempt)
+            else RolloutState.ABSENT
+        )
     if not pod.injected:
-        return _standing_without_launcher(pod, attempt)
+        return _state_without_launcher(pod, attempt)
     if agent is None or agent.launcher is None:
-        return _standing_without_response(pod, attempt)
+        return _state_without_response(pod, attempt)
     if progress := pod.open_upgrade:
         if progress.revision != revision:
-            return Standing.OTHER
-        return Standing.PROCESS_HELD if progress.state is PodState.HOLDING else Standing.RUNNING
+            return RolloutState.OTHER
+        return (
+            RolloutState.AWAITING_PROMOTION
+            if progress.state is PodState.HOLDING
+            else RolloutState.RUNNING
+        )
     if _keeps_version(pod, revision) and not attempt.is_stable and attempt.has_failed(pod):
-        return Standing.FAILED
+        return RolloutState.FAILED
     is_proven = pod.ready and pod.recovery is None
     if image and runs_its_image(pod, image) and has_restart(pod, revision):
-        return Standing.DONE if is_proven else Standing.BOOTED
+        return RolloutState.DONE if is_proven else RolloutState.BOOTED
     if pod.revision == revision and pod.committed_revision == revision:
         is_done = is_proven or (pod.upgrade_to(revision) and not pod.stop)
-        return Standing.DONE if is_done and not agent.launcher.version_unused else Standing.BOOTED
+        return (
+            RolloutState.DONE
+            if is_done and not agent.launcher.version_unused
+            else RolloutState.BOOTED
+        )
     if not pod.hot_capable:
-        return Standing.NOT_CAPABLE
-    return Standing.FAILED if attempt.has_failed(pod) else Standing.WAITING
+        return RolloutState.NOT_CAPABLE
+    return RolloutState.FAILED if attempt.has_failed(pod) else RolloutState.WAITING
 
 
 def _init_runs_other_version(pod: AssessedPod, attempt: Attempt) -> bool:
@@ -280,15 +298,15 @@ def _init_runs_other_version(pod: AssessedPod, attempt: Attempt) -> bool:
     return has_other and bool(pod.record.init_containers)
 
 
-def _standing_without_response(pod: AssessedPod, attempt: Attempt) -> Standing:
+def _state_without_response(pod: AssessedPod, attempt: Attempt) -> RolloutState:
     target = attempt.target
     is_new = pod.runs_own_program and pod.origin == target.image and not attempt.is_stable
     if is_new and not (pod.may_overlap or pod.node_is_lost):
-        return Standing.BOOTED  # another new pod would do no better
+        return RolloutState.BOOTED  # another new pod would do no better
     # A pod commits a version that touches data before its start, and is ready while clients wait.
     is_proven = pod.ready and target.revision != attempt.wanted.memory.touched.revision
     is_done = is_proven and attempt.is_committed_in(pod) and not _may_be_unused(pod, attempt)
-    return Standing.DONE if is_done else Standing.UNREACHABLE
+    return RolloutState.DONE if is_done else RolloutState.UNREACHABLE
 
 
 def _may_be_unused(pod: AssessedPod, attempt: Attempt) -> bool:
@@ -301,7 +319,7 @@ def _may_be_unused(pod: AssessedPod, attempt: Attempt) -> bool:
     return is_file and not any(artifact.replaces in word for word in words)
 
 
-def _standing_without_launcher(pod: AssessedPod, attempt: Attempt) -> Standing:
+def _state_without_launcher(pod: AssessedPod, attempt: Attempt) -> RolloutState:
     """A pod that was created with a followed image has the target. Such a pod is no canary,
     because neither routes nor an analysis find it. Otherwise a pod may lack the launcher only if
     the image's command was not known, if injection was suspended, or if it stays without one."""
@@ -313,8 +331,8 @@ def _standing_without_launcher(pod: AssessedPod, attempt: Attempt) -> Standing:
     is_expected = pod.command_of_image or pod.record.suspended or pod.needs_no_launcher
     has_target = (has_image and not has_steps_left) or (is_own and is_expected)
     if has_target and has_restart(pod, target.revision):
-        return Standing.DONE if pod.ready else Standing.BOOTED
-    return Standing.NOT_INJECTED
+        return RolloutState.DONE if pod.ready else RolloutState.BOOTED
+    return RolloutState.NOT_INJECTED
 
 
 def runs_its_image(pod: AssessedPod, image: str) -> bool:
@@ -329,16 +347,16 @@ def has_restart(pod: AssessedPod, revision: str) -> bool:
     return restart_of(revision) <= max(pod.restart, restart_of(pod.committed_revision))
 
 
-def reported_standing(pod: AssessedPod, standing: Standing) -> Standing:
+def reported_state(pod: AssessedPod, rollout_state: RolloutState) -> RolloutState:
     """Status and metrics call a pod unreachable if it is done but does not respond."""
-    if standing is Standing.REPLACED:
-        return Standing.BOOTED
-    if standing is Standing.WAITING and pod.agent and pod.agent.superseded:
-        return Standing.SUPERSEDED
-    unresponsive = not pod.responds and (standing is Standing.DONE or pod.is_skipped)
+    if rollout_state is RolloutState.REPLACED:
+        return RolloutState.BOOTED
+    if rollout_state is RolloutState.WAITING and pod.agent and pod.agent.superseded:
+        return RolloutState.SUPERSEDED
+    unresponsive = not pod.responds and (rollout_state is RolloutState.DONE or pod.is_skipped)
     if unresponsive and not pod.injected:
-        return Standing.NOT_INJECTED
-    return Standing.UNREACHABLE if unresponsive else standing
+        return RolloutState.NOT_INJECTED
+    return RolloutState.UNREACHABLE if unresponsive else rollout_state
 
 
 def failed_hand_over(pod: AssessedPod) -> Progress | None:
@@ -361,10 +379,10 @@ def must_stop_first(pod: AssessedPod) -> bool:
     return not pod.may_overlap and pod.stop is None and failed_hand_over(pod) is not None
 
 
-def is_blocked_for_good(pod: AssessedPod, standing: Standing) -> bool:
+def is_permanently_blocked(pod: AssessedPod, rollout_state: RolloutState) -> bool:
     """Returns whether its agent waits for a container that the kubelet never starts, or for a
     change of the pod that the API server refuses."""
-    if standing not in IN_FLIGHT or (progress := pod.progress) is None:
+    if rollout_state not in IN_FLIGHT or (progress := pod.progress) is None:
         return False
     if any(each.abandoned and each.name in progress.awaits_init for each in pod.image_containers):
         return True
