@@ -37,7 +37,9 @@ from hotupgrade_operator.runtime.tasks import cancel_all
 log = logging.getLogger("hotupgrade.operator")
 
 PERIOD_SECONDS, ANSWER_SECONDS = 1.0, 0.8  # a later answer counts in the next period
-FIRST_SECONDS = 0.5  # the next wave's commands come first, and a new process needs some requests
+# The first reading only shows that a new process is warm, and every verdict waits for it. If it
+# came earlier, a process would often have had no request yet, and its next second would not count.
+FIRST_SECONDS = 0.35
 RETRY_SECONDS = 5.0  # after an agent gave no answer
 MAX_PODS = 48  # of each version, in all releases together. Beyond that, no connection is kept
 CONNECT_SECONDS, CROWDED_CONNECT_SECONDS = 0.02, 0.1  # between two handshakes
