@@ -7,9 +7,10 @@ import argparse
 import os
 import re
 import socket
+import statistics
 import tempfile
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
@@ -42,11 +43,14 @@ class Way:
     is_hot: bool = True
     has_query: bool = False
     has_pool: bool = False  # so maxSurge lets only the last pod keep its old process
+    releases: int = 1  # the row has their median. Short ways differ by chance, so they have several
 
 
 WAYS = {
-    "warm": Way("The default, with a warm rollback"),
-    "cold": Way("The default, with a cold rollback in two of three pods", has_pool=True),
+    "warm": Way("The default, with a warm rollback", releases=3),
+    "cold": Way(
+        "The default, with a cold rollback in two of three pods", has_pool=True, releases=3
+    ),
     "query": Way("Prometheus and the manual's query", has_query=True),
     "rolling": Way(f"A rolling update, in its first {ROLLING_SECONDS} s", is_hot=False),
 }
@@ -85,8 +89,13 @@ def deploy(namespace: Namespace, way: Way) -> None:
         namespace.until_condition(SCRAPED, "Ready", "Upgraded")
 
 
-def measure(namespace: Namespace, way: Way, artifact: Object, image: str) -> str:
-    """Returns a row of the table."""
+@dataclass(frozen=True)
+class Loss:
+    requests: int
+    seconds: float  # from the first answer of the bad version to its last
+
+
+def measure(namespace: Namespace, way: Way, artifact: Object, image: str) -> Loss:
     deploy(namespace, way)
     with clients.requests(namespace.service_address(SCRAPED)) as answers:
         namespace.until("a baseline", _only_good(answers, BASELINE_SECONDS), MOST_SECONDS)
@@ -97,7 +106,7 @@ def measure(namespace: Namespace, way: Way, artifact: Object, image: str) -> str
         else:
             namespace.kubectl("set", "image", f"deployment/{SCRAPED}", f"{SCRAPED}={image}")
         began = namespace.until(
-            "its first user", lambda: next((at for at, by in answers[first:] if by == BAD), None)
+            "its first answer", lambda: next((at for at, by in answers[first:] if by == BAD), None)
         )
         if way.is_hot:
             namespace.until("the rollback", _only_good(answers, QUIET_SECONDS, began), MOST_SECONDS)
@@ -106,8 +115,13 @@ def measure(namespace: Namespace, way: Way, artifact: Object, image: str) -> str
             time.sleep(max(0, began + ROLLING_SECONDS - time.time()))
         after = answers[first:]
     namespace.cluster.delete("deployment", namespace.name, SCRAPED)
-    gone = f"{max(at for at, by in after if by != GOOD) - began:.1f} s" if way.is_hot else "never"
-    lost = sum(not by for _, by in after)
+    last = max(at for at, by in after if by != GOOD)
+    return Loss(sum(not by for _, by in after), last - began)
+
+
+def _row(way: Way, losses: Sequence[Loss]) -> str:
+    lost = statistics.median(each.requests for each in losses)
+    gone = f"{statistics.median(each.seconds for each in losses):.1f} s" if way.is_hot else "never"
     return f"| {way.title} | {lost} | {gone} | {os.getloadavg()[0]:.1f} |"
 
 
@@ -120,7 +134,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--ways", nargs="+", choices=WAYS, default=list(WAYS))
     chosen = parser.parse_args().ways
-    rows = ["| Way | Lost requests | Gone after its first user | Load |", "|---|---|---|---|"]
+    rows = ["| Way | Lost requests | Gone after its first answer | Load |", "|---|---|---|---|"]
     with (
         release.operator_and_registry() as (cluster, images),
         tempfile.TemporaryDirectory() as folder,
@@ -130,16 +144,19 @@ def main() -> None:
         artifact = Artifacts(Namespace(cluster, NAMESPACE)).spec("failing", BAD)
         image = images.push("lost-requests", "failing")
         for name in chosen:
-            cluster.create_namespace(f"lost-{name}", {})
-            namespace, way = Namespace(cluster, f"lost-{name}"), WAYS[name]
-            with namespace.at_end:
-                if way.has_query:
-                    namespace.at_end.enter_context(
-                        prometheus(cluster, Path(folder), alerts.address)
-                    )
-                rows.append(measure(namespace, way, artifact, image))
-            print(rows[-1], flush=True)
-            cluster.delete_namespace(namespace.name)
+            way, losses = WAYS[name], []
+            for number in range(way.releases):
+                namespace = Namespace(cluster, f"lost-{name}-{number}")
+                cluster.create_namespace(namespace.name, {})
+                with namespace.at_end:
+                    if way.has_query:
+                        namespace.at_end.enter_context(
+                            prometheus(cluster, Path(folder), alerts.address)
+                        )
+                    losses.append(measure(namespace, way, artifact, image))
+                print(losses[-1], flush=True)
+                cluster.delete_namespace(namespace.name)
+            rows.append(_row(way, losses))
     head = f"{PODS} pods, {clients.RATE} requests a second. {datetime.now(UTC):%Y-%m-%d}, "
     text = "\n".join(("# Lost requests", "", head + machine(), "", *rows, ""))
     print(f"{text}\nwritten to {write_report('lost-requests', text)}")
