@@ -11,9 +11,11 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
+from hotupgrade_kubectl.preflight.former_release import ARTIFACT
 from tests.cluster.images import archive, catalogue, names, released
 from tests.contract.releases import LATEST
 from tests.e2e import ledger, manifests, under_way
+from tests.e2e.cluster import WAIT_SECONDS, until
 from tests.e2e.leader import leader
 from tests.e2e.ledger import LedgerImages
 from tests.e2e.load import Load
@@ -38,6 +40,8 @@ STATES = {
 }
 KEEPS_DATA = {"overlap": "Never", "goBack": "Never"}
 UPGRADE_OPTION = "--reset-then-reuse-values"
+LINT = ("lint", "--cluster", "--all-namespaces")
+CONFIG_MAP = "settings"
 # With these, a rolling update fails no request.
 PRE_STOP, GRACE_SECONDS = {"preStop": {"sleep": {"seconds": 5}}}, 30
 
@@ -45,17 +49,19 @@ PRE_STOP, GRACE_SECONDS = {"preStop": {"sleep": {"seconds": 5}}}, 30
 @dataclass(frozen=True)
 class App:
     """scope: of a followed image. If it is empty, the spec names each version, and the image's own
-    program is v1. sleeps: before it stops."""
+    program is v1. sleeps: before it stops. title: begins its name, in place of the state."""
 
     state: str
     scope: str = ""
     kind: str = "Deployment"
     has_data: bool = False
     sleeps: bool = False
+    has_config_map: bool = False
+    title: str = ""
 
     @property
     def name(self):
-        return f"{self.state}-{self.scope or 'named'}-{self.kind}".lower()
+        return f"{self.title or self.state}-{self.scope or 'named'}-{self.kind}".lower()
 
 
 NAMED = [
@@ -75,11 +81,13 @@ class Apps:
     def __init__(self, namespace, registry, artifacts, every):
         self.namespace, self.artifacts, self.every = namespace, artifacts, every
         namespace.apply(pull_secret())
+        namespace.put("ConfigMap", CONFIG_MAP, UNUSED="1")
         self.images = {each: registry.push(each, each) for each in ("v2", "v4", "exit")}
         self.images["v1"] = registry.push_server("v1", go_server("v1"))
         self.replicas = {app: len(STATES[app.state][2]) for app in every}
 
-    def apply(self, app, version):
+    def apply(self, app, version, image="v1"):
+        """image: the version in the image of an app whose spec names each version."""
         pauses = app.state == "paused" and version == "v4"
         options = Options(
             replicas=self.replicas[app],
@@ -88,7 +96,7 @@ class Apps:
             health={"periodSeconds": 2, "timeoutSeconds": 10},
             pull_secrets=(PULL_SECRET,),
         )
-        server = replace(GO, image=self.images[version if app.scope else "v1"])
+        server = replace(GO, image=self.images[version if app.scope else image])
         named = None if app.scope or version == "v1" else self.artifacts.spec(version, version)
         resource = manifests.hot_upgrade(app.name, server, options, named, app.kind)
         if app.scope:
@@ -100,6 +108,8 @@ class Apps:
         (container,) = pod["containers"]
         if app.sleeps:
             container["lifecycle"], pod["terminationGracePeriodSeconds"] = PRE_STOP, GRACE_SECONDS
+        if app.has_config_map:
+            container["envFrom"] = [{"configMapRef": {"name": CONFIG_MAP}}]
         container["readinessProbe"] |= {"periodSeconds": 3, "timeoutSeconds": 10}
         self.namespace.apply(resource, manifests.service(app.name), workload)
 
@@ -110,9 +120,26 @@ class Apps:
             self.apply(app, STATES[app.state][0])
         self.until_in_states()
 
-    def until_in_states(self):
-        for app in self.every:
+    def until_in_states(self, apps=None):
+        for app in apps or self.every:
             self.until(app, *STATES[app.state][1:])
+
+    def until_statuses_are_new(self):
+        def are_new():
+            """Only the new operator writes this field."""
+            return all(self.namespace.status(app.name).about for app in self.every)
+
+        self.namespace.until("the new operator has written each status", are_new, SECONDS)
+
+    def supersede(self, app):
+        """Sets an image with the program v4, while the spec still names v2."""
+        self.apply(app, "v2", image="v4")
+        self.namespace.kubectl("rollout", "status", app.kind, app.name, f"--timeout={SECONDS}s")
+        self.until(app, "Superseded", ["v4"])
+
+    def process_ids(self, app):
+        pods = self.namespace.pods(app.name)
+        return {each.pid for pod in pods for each in processes_of(pod.uid, "server")}
 
     def release(self, apps, version):
         for app in apps:
@@ -170,16 +197,24 @@ def deploy_chart(namespace, chart, tag, *options):
     namespace.until(f"only the operator {tag} runs", has_taken_over, SECONDS)
 
 
-def blocked():
-    """The name and the check of each finding that keeps a release from going hot."""
-    command = (PLUGIN, "lint", "--cluster", "-A", "--output=json")
-    found = json.loads(subprocess.run(command, capture_output=True, check=False).stdout)
-    return {
-        (name, each["check"])
-        for name, findings in found["preflight"].items()
-        for each in findings
-        if each["level"] == "Block"
-    }
+def until_listed(namespace, checks):
+    """Waits until `lint` asks for an action in exactly these apps, each with its check."""
+    wanted = {(f"{namespace.name}/{app.name}", check) for app, check in checks.items()}
+    outputs = []
+
+    def is_listed():
+        command = (PLUGIN, *LINT, "--output=json")
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        assert done.stdout, done.stderr
+        outputs.append(done.stdout)
+        return wanted == {
+            (name, each["check"])
+            for name, findings in json.loads(done.stdout)["preflight"].items()
+            for each in findings
+            if each["level"] == "Block" or each["check"] == ARTIFACT
+        }
+
+    until(f"lint lists {sorted(wanted)}", is_listed, WAIT_SECONDS, lambda: outputs[-1])
 
 
 def stop_all(loads):
@@ -215,32 +250,45 @@ def assert_runs_released_programs(namespace, pod):
 def test_steps_of_the_changelog_fail_no_request_and_replace_no_pod_unasked(
     cluster, images, artifacts, tmp_path
 ):
-    """A binary, an image and a database are in the middle of an upgrade. No spec needs an edit."""
+    """A binary, an image and a database are in the middle of an upgrade. The binary uses a
+    ConfigMap, so it needs new pods afterwards. Another binary is superseded, and needs an edit."""
     newest = (ROOT / "CHANGELOG.md").read_text().split("\n## ")[1]
-    assert UPGRADE_OPTION in newest
+    assert UPGRADE_OPTION in newest and " ".join(LINT) in newest
     namespace = Namespace(cluster, "default")
     install(namespace, tmp_path / "images.tar")
-    paused = [App("paused", sleeps=True), App("paused", "Path", sleeps=True)]
+    configured = App("paused", sleeps=True, has_config_map=True)
+    paused = [configured, App("paused", "Path", sleeps=True)]
     at_rest = [App("stable"), App("rejected")]
-    apps = Apps(namespace, images, artifacts, [*paused, *at_rest])
+    superseded = App("stable", title="superseded")
+    apps = Apps(namespace, images, artifacts, [*paused, *at_rest, superseded])
     database = under_way.HalfWay(cluster, LedgerImages(images))
     with namespace.at_end, database.namespace.at_end:
         apps.bring_into_states()
+        apps.supersede(superseded)
         database.begin()
         before = apps.identities()
         old_pods = [pod for app in apps.every for pod in namespace.pods(app.name)]
         loads = {app.name: Load(namespace, app.name, rate=5) for app in apps.every}
         loads[ledger.NAME] = Load(database.namespace, ledger.NAME, rate=5, timeout="60s")
+        processes = apps.process_ids(superseded)
 
-        assert blocked() == set()
+        until_listed(namespace, {configured: "PodsCapable", superseded: "Spec"})
         deploy_chart(namespace, CHART, names.TAG, UPGRADE_OPTION)
-        apps.until_in_states()
+        apps.until_statuses_are_new()
+        apps.until_in_states([*paused, *at_rest])
+        apps.until(superseded, "Superseded", ["v4"])
+        assert namespace.condition(superseded.name, "Ready").status == "False"
+        until_listed(namespace, {configured: "PodsCapable", superseded: "Spec"})
+        patch = json.dumps({"spec": {"artifact": None}})
+        namespace.kubectl("patch", "hotupgrade", superseded.name, "--type=merge", "--patch", patch)
+        apps.until(superseded, "Upgraded", ["v4"])
+        assert apps.process_ids(superseded) == processes != set()
         for app in paused:
             namespace.request(app.name, "promote")
         for app in paused:
             apps.until_all_run(app, "v4")
         database.finish()
-        namespace.until("lint names nothing", lambda: not blocked(), SECONDS)
+        until_listed(namespace, {configured: "PodsCapable"})
         apps.release(at_rest, "v4")
         assert apps.identities() == before, namespace.diagnostics()
         for pod in old_pods:
@@ -252,16 +300,19 @@ def test_steps_of_the_changelog_fail_no_request_and_replace_no_pod_unasked(
         for app in paused:
             namespace.kubectl("rollout", "status", app.kind, app.name, f"--timeout={SECONDS}s")
             apps.until_all_run(app, "v4")
+        until_listed(namespace, {})
         renewed = apps.identities()
         assert {name for name, *_ in renewed & before} == {
-            pod.name for app in at_rest for pod in namespace.pods(app.name)
+            pod.name for app in (*at_rest, superseded) for pod in namespace.pods(app.name)
         }
         apps.release(paused, "v2")
         assert apps.identities() == renewed
         errors, versions = stop_all(loads)
     assert errors == {}
     assert len(versions.pop(ledger.NAME)) == 2
-    assert versions == {app.name: {"v2", "v4"} for app in apps.every}
+    assert versions == {
+        app.name: {"v4"} if app is superseded else {"v2", "v4"} for app in apps.every
+    }
 
 
 def test_upgrades_in_every_state_go_on_without_an_edit(cluster, images, artifacts, tmp_path):

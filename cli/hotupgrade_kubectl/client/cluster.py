@@ -37,6 +37,15 @@ class _RawSpec(msgspec.Struct):
     spec: dict[str, Any] = {}
 
 
+class _Place(msgspec.Struct):
+    namespace: str = ""
+    labels: dict[str, str] = {}
+
+
+class _LabelledPod(msgspec.Struct):
+    metadata: _Place
+
+
 class _ReviewStatus(msgspec.Struct):
     allowed: bool = False
 
@@ -196,6 +205,17 @@ class Cluster:
         what = f"list the pods in namespace {self.namespace}"
         selector = {"labelSelector": f"{LABEL_NAME}={name}"}
         return await self._all(what, resources.PODS.path(self.namespace), selector, Page[Pod])
+
+    async def labelled_pods(self, everywhere: bool) -> dict[tuple[str, str], list[Pod]]:
+        """The pods with the label of any HotUpgrade, by its namespace and name."""
+        what = f"list the pods in {self._where(everywhere)}"
+        path = resources.PODS.path("" if everywhere else self.namespace)
+        found: dict[tuple[str, str], list[Pod]] = {}
+        for raw in await self._all(what, path, {"labelSelector": LABEL_NAME}, Page[msgspec.Raw]):
+            metadata = decode(raw, _LabelledPod).metadata
+            key = metadata.namespace, metadata.labels.get(LABEL_NAME, "")
+            found.setdefault(key, []).append(decode(raw, Pod))
+        return found
 
     async def pod_labels(self, name: str) -> dict[str, dict[str, str]]:
         """All labels of the pods with the HotUpgrade's label, by pod."""

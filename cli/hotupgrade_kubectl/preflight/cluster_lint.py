@@ -18,7 +18,10 @@ from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.command_failed import CommandFailed
 from hotupgrade_kubectl.lint.document import Document, Index
 from hotupgrade_kubectl.lint.pods import workload_of
-from hotupgrade_kubectl.preflight.findings import manifest_findings, why_not_checked
+from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
+from hotupgrade_kubectl.objects.pod import Pod
+from hotupgrade_kubectl.preflight import former_release
+from hotupgrade_kubectl.preflight.findings import manifest_findings, spec_findings, why_not_checked
 from hotupgrade_operator.for_plugin.manifests import (
     NO_STATUS,
     with_defaults,
@@ -45,21 +48,49 @@ class Preflight:
 
 async def check_by_name(api: client.ApiClient, namespace: str, name: str) -> Preflight:
     """Raises CommandFailed, also if the operator has not checked the current spec."""
-    found = await Cluster(api, namespace).hot_upgrade(name)
+    cluster = Cluster(api, namespace)
+    found = await cluster.hot_upgrade(name)
     if why := why_not_checked(found):
         raise CommandFailed(f"cannot check {name}: {why}")
-    return Preflight(f"{namespace}/{name}", found.status.preflight)
+    findings = await _check_applied(cluster, found, await cluster.pods(name))
+    return Preflight(f"{namespace}/{name}", findings)
 
 
 async def check_all(api: client.ApiClient, namespace: str, everywhere: bool) -> list[Preflight]:
     """Leaves out the checks that have passed. Raises CommandFailed."""
-    results = []
-    for found in await Cluster(api, namespace).hot_upgrades(everywhere):
-        why = why_not_checked(found)
-        findings = [_unchecked(STATUS, why)] if why else found.status.preflight
+    results, cluster = [], Cluster(api, namespace)
+    every = await cluster.hot_upgrades(everywhere)
+    pods = await cluster.labelled_pods(everywhere)
+    for found in every:
+        cluster = Cluster(api, found.metadata.namespace)
+        findings = await _check_applied(cluster, found, pods.get(found.key, ()))
         left = [each for each in findings if each.level != PreflightLevel.PASSED]
-        results.append(Preflight(f"{found.metadata.namespace}/{found.name}", left))
+        results.append(Preflight(f"{cluster.namespace}/{found.name}", left))
     return results
+
+
+async def _check_applied(
+    cluster: Cluster, found: HotUpgrade, labelled: Sequence[Pod]
+) -> list[PreflightFinding]:
+    """Adds what the operator's findings lack. `labelled` are the pods with the HotUpgrade's
+    label."""
+    findings = spec_findings(found)
+    if not (why := why_not_checked(found)):
+        findings += found.status.preflight
+    elif not findings:
+        findings.append(_unchecked(STATUS, why))
+    pods = [pod for pod in labelled if pod.is_of(found.spec.workload_ref)]
+    if not former_release.applies_to(found, pods):
+        return findings
+    workload = await _workload_from_cluster(cluster, found.spec)
+    workload = await cluster.with_claims(workload, found.spec.container)
+    added = former_release.findings(found, workload, pods)
+    # Two releases may have other words for the same obstacle in a field.
+    reported = {(each.check, each.level, each.field or each.message) for each in findings}
+    added = [e for e in added if (e.check, e.level, e.field or e.message) not in reported]
+    blocked = {each.check for each in added}
+    passed = PreflightLevel.PASSED
+    return [*(e for e in findings if not (e.level == passed and e.check in blocked)), *added]
 
 
 def _unchecked(check: str, why: str) -> PreflightFinding:

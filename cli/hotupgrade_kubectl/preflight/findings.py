@@ -7,9 +7,11 @@ from hotupgrade_api.resource_status import PreflightFinding, PreflightLevel
 from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.objects.pod import Pod
+from hotupgrade_kubectl.preflight.former_release import REMOVE_LATER, has_former_status
+from hotupgrade_operator.for_plugin import manifests
 from hotupgrade_operator.for_plugin.manifests import missing_launcher, preflight_of_template
 from hotupgrade_operator.for_plugin.objects import Workload
-from hotupgrade_operator.for_plugin.statuses import PreflightCheck
+from hotupgrade_operator.for_plugin.statuses import ConditionType, Memory, PreflightCheck
 
 # Checks that need the agents, or all NetworkPolicies of the namespaces: only the operator runs
 # them.
@@ -20,7 +22,7 @@ OPERATOR_ONLY = (
     PreflightCheck.NETWORK_POLICIES,
     PreflightCheck.DARK_PROBE,
 )
-WORKLOAD = "Workload"
+SPEC, WORKLOAD = "Spec", "Workload"  # names of checks
 
 
 def why_not_checked(hot_upgrade: HotUpgrade) -> str:
@@ -33,6 +35,20 @@ def why_not_checked(hot_upgrade: HotUpgrade) -> str:
     return (
         f"the operator ran no checks: {ready.message or ready.reason}" if ready else "no operator"
     )
+
+
+def spec_findings(found: HotUpgrade) -> list[PreflightFinding]:
+    """Reports a spec that the operator refuses, or would refuse if it were of this release. The
+    operator's own findings are about the last spec that it accepted."""
+    memory = Memory.of(found.status)
+    spec = manifests.with_defaults(found.spec, Workload(), memory, whole_images=True)
+    why = found.problem or manifests.validation.spec_problem(spec)
+    if not why and manifests.is_superseded(spec, memory):
+        why = manifests.SUPERSEDED + REMOVE_LATER * has_former_status(found)
+    if not why and found.is_refused:
+        why = found.status.condition(ConditionType.READY).message
+    level = PreflightLevel.BLOCK.value
+    return [PreflightFinding(check=SPEC, level=level, message=why)] if why else []
 
 
 def manifest_findings(

@@ -1,11 +1,12 @@
 """What the operator and its webhook would make of a HotUpgrade and its workload."""
 
+from collections.abc import Collection
 from dataclasses import dataclass, replace
 
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import ANNOTATION_INJECTED
-from hotupgrade_api.resource_status import HotUpgradeStatus, PreflightFinding
+from hotupgrade_api.resource_status import HotUpgradeStatus, PreflightFinding, PreflightLevel
 from hotupgrade_api.spec import HotUpgradeSpec, WrittenSpec
 from hotupgrade_operator.admission.future_pod import injection_for
 from hotupgrade_operator.admission.injection.eligibility import NotInjected, port_conflict
@@ -13,6 +14,7 @@ from hotupgrade_operator.admission.injection.inject import inject
 from hotupgrade_operator.for_plugin.objects import pod_of, without_nulls
 from hotupgrade_operator.objects.default_probes import NO_PROBE, startup
 from hotupgrade_operator.objects.hot_upgrade import check_spec_size
+from hotupgrade_operator.objects.init_command import WRAPPERS
 from hotupgrade_operator.objects.kube.limit_range import ranges_of
 from hotupgrade_operator.objects.kube.limit_range import with_defaults as with_default_limits
 from hotupgrade_operator.objects.kube.pod_template import Template
@@ -24,6 +26,7 @@ from hotupgrade_operator.release.delivery.checks.image_process import unknown_st
 from hotupgrade_operator.release.delivery.checks.predictions import Prediction
 from hotupgrade_operator.release.delivery.checks.table import delivery, distance_from_hot
 from hotupgrade_operator.release.delivery.checks.workload_checks import owner
+from hotupgrade_operator.release.model.app_command import replaced_path
 from hotupgrade_operator.release.model.causes import WORDS, CauseId
 from hotupgrade_operator.release.model.delivery import (
     Delivery,
@@ -40,7 +43,9 @@ from hotupgrade_operator.release.pods.second_process import BY_PORT, KUBERNETES
 from hotupgrade_operator.release.status.preflight import template_findings
 from hotupgrade_operator.release.wanted import validation
 from hotupgrade_operator.release.wanted.drift import missing_launcher
+from hotupgrade_operator.release.wanted.pods import why_stale_values
 from hotupgrade_operator.release.wanted.spec.defaults import with_defaults
+from hotupgrade_operator.release.wanted.spec.spec_in_force import SUPERSEDED, is_superseded
 
 NO_STATUS = HotUpgradeStatus()
 
@@ -115,3 +120,14 @@ def _injection_record(
 def preflight_of_template(spec: HotUpgradeSpec, workload: Workload) -> list[PreflightFinding]:
     facts = Facts.of_manifest(spec, workload, can_change_images=True)
     return template_findings(facts.app, delivery(facts))
+
+
+def preflight_of_causes(
+    spec: HotUpgradeSpec, workload: Workload, causes: Collection[CauseId]
+) -> list[PreflightFinding]:
+    """Returns those findings of `preflight_of_template` that block for one of these causes."""
+    facts = Facts.of_manifest(spec, workload, can_change_images=True)
+    found = delivery(facts)
+    obstacles = tuple(each for each in found.obstacles if each.finding.id in causes)
+    findings = template_findings(facts.app, replace(found, obstacles=obstacles))
+    return [each for each in findings if each.level == PreflightLevel.BLOCK]

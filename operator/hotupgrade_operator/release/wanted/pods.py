@@ -10,6 +10,7 @@ from typing import Any
 
 from msgspec.structs import astuple, replace
 
+from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.revision import program_of, restart_of
 from hotupgrade_api.spec import HotUpgradeSpec, OnFetchFailure
@@ -18,6 +19,7 @@ from hotupgrade_operator.objects.kube.pod_template import Container
 from hotupgrade_operator.objects.kube.rollout_rules import RolloutRules
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.records.enlargement import CPU, MEMORY, raises_request
+from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.release.delivery.checks.facts import Facts
 from hotupgrade_operator.release.delivery.checks.pod_checks import (
     NO_HOT_RESTART,
@@ -119,23 +121,27 @@ def assess_for_named_version(
     """Marks the pods whose agent cannot read the app's ConfigMaps and Secrets. Nobody knows whether
     those have changed. A restart reads them in another way, and a twin gets them from the kubelet.
     A release that such a pod has begun goes on."""
-    objects = facts.workload.objects
     unable = {
-        pod.name: names[0]
+        pod.name: why
         for pod in pods
-        if (names := objects.get(pod.record.container))
-        if not (pod.record.mounts_objects or pod.twin or restart_of(revision))
+        if (why := why_stale_values(pod.record, facts.workload))
+        if not (pod.twin or restart_of(revision))
     }
     begun = (p.progress for p in pods if p.name in unable and not p.upgrade_in(PodState.FAILED))
     if not unable or any(each and each.revision == revision for each in begun):
         return pods
-    why = f"it was created without a volume for today's values of {{}}; a new pod has one {RESTART}"
     return tuple(
-        replace(pod, stale_values_reason=why.format(unable[pod.name]))
-        if pod.name in unable
-        else pod
+        replace(pod, stale_values_reason=unable[pod.name]) if pod.name in unable else pod
         for pod in pods
     )
+
+
+def why_stale_values(record: InjectionRecord, workload: Workload) -> str:
+    """Says why the pod's agent cannot read the app's ConfigMaps and Secrets; empty if it can."""
+    if record.mounts_objects or not (names := workload.objects.get(record.container)):
+        return ""
+    why = f"it was created without a volume for today's values of {names[0]}"
+    return f"{why}; a new pod has one {RESTART}"
 
 
 def _first_image(pod: PodObservation, app: Container) -> str:

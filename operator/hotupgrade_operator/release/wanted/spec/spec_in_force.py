@@ -7,6 +7,7 @@ to its rollback, and to new pods.
 import msgspec
 from msgspec.structs import replace
 
+from hotupgrade_api.resource_status import RememberedStatus
 from hotupgrade_api.sources import source_id
 from hotupgrade_api.spec import AutoscalingMode, HotUpgradeSpec
 from hotupgrade_operator.release.model.condition import Reason
@@ -41,8 +42,7 @@ def checked_spec(seen: Observation) -> tuple[HotUpgradeSpec, Invalid | None]:
         spec = replace(spec, analysis=analysis.expanded)
     if why := spec_problem(spec) or analysis.problem or workload_problem(spec, seen.workload):
         return spec, Invalid(why)
-    named = with_digest(spec.artifact, seen.memory.image)
-    if named and source_id(named) == seen.memory.superseded_artifact:
+    if is_superseded(spec, seen.memory):
         return spec, Invalid(SUPERSEDED, Reason.SUPERSEDED)
     if spec.autoscaling.mode is AutoscalingMode.HOLD and not seen.can_hold_autoscalers:
         return spec, Invalid(CANNOT_HOLD)
@@ -55,6 +55,11 @@ def checked_spec(seen: Observation) -> tuple[HotUpgradeSpec, Invalid | None]:
     if not seen.workload.found:
         return spec, Invalid(missing_workload(spec, seen.namespace), Reason.WORKLOAD_NOT_FOUND)
     return spec, Invalid(seen.route.problem, Reason.ROUTE_NOT_FOUND) if seen.route.problem else None
+
+
+def is_superseded(spec: HotUpgradeSpec, memory: RememberedStatus) -> bool:
+    named = with_digest(spec.artifact, memory.image)
+    return named is not None and source_id(named) == memory.superseded_artifact
 
 
 def encode_spec(spec: HotUpgradeSpec) -> str:
