@@ -1934,7 +1934,7 @@ spec:
                       description: Why it is not Successful.
                     mixed:
                       type: boolean
-                      description: It was measured while both processes of a pod had users. It needs another good measurement when only the new ones have.
+                      description: It was measured while both processes of a pod had traffic. It needs another good measurement when only the new ones have.
                     success:
                       type: string
                       description: 'When a measurement is good: the metric''s condition, or the tolerance of a comparison.'
@@ -2329,7 +2329,7 @@ spec:
                       description: Still open when the old process got its stop signal.
                     probation:
                       type: boolean
-                      description: The old process kept the users. It is drained, and the new one is watched for another rollback window.
+                      description: The old process kept the clients. It is drained, and the new one is watched for another rollback window.
                     noUsers:
                       type: boolean
                       description: 'The version was committed although no user was seen: only its probes have tested it.'

@@ -34,7 +34,7 @@ class MetricStatus(Wire, frozen=True, kw_only=True):
     message: str = ""
     """Why it is not Successful."""
     mixed: bool = False
-    """It was measured while both processes of a pod had users. It needs another good measurement
+    """It was measured while both processes of a pod had traffic. It needs another good measurement
     when only the new ones have."""
     success: str = ""
     """When a measurement is good: the metric's condition, or the tolerance of a comparison."""

@@ -14,7 +14,7 @@ class PodConnections(Wire, frozen=True, kw_only=True):
     cut: int = 0
     """Still open when the old process got its stop signal."""
     probation: bool = False
-    """The old process kept the users. It is drained, and the new one is watched for another
+    """The old process kept the clients. It is drained, and the new one is watched for another
     rollback window."""
     no_users: bool = False
     """The version was committed although no user was seen: only its probes have tested it."""

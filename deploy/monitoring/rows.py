@@ -19,7 +19,7 @@ HAND_OVER = Row(
         for title, part, what in (
             ("Fetch", "fetch", "Time to fetch, verify and store the artifact."),
             ("Start", "listen", "Until the new process listens: the app's start time."),
-            ("Flip", "flip", "From the command until new connections go to the new process."),
+            ("Switch", "flip", "From the command until new connections go to the new process."),
             ("Rollback", "rollback", "From its cause until new connections go to the old process."),
             ("Drain", "drain", "From the old process' last new connection to its end."),
         )

@@ -55,7 +55,7 @@ def test_app_with_a_port_for_tls_and_a_pre_stop_sleep_rolls(namespace, artifacts
     report = load.stop()
     assert (report.failed, set(report.versions)) == (0, {"v1", "v2"}), report
     assert not {pod.uid for pod in before} & {pod.uid for pod in namespace.pods("web") if pod.ready}
-    assert "ends TLS itself" in namespace.status("web").upgrades[-1].message
+    assert "terminates TLS itself" in namespace.status("web").upgrades[-1].message
 
 
 @pytest.mark.portable

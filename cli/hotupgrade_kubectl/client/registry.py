@@ -192,9 +192,9 @@ class _Repository:
             response = self._get(path)
         if response.status_code in DENIED:
             why = (
-                "refuses your login, or the image does not exist"
+                "refuses your credentials, or the image does not exist"
                 if credentials
-                else "needs a login"
+                else "needs credentials"
             )
             raise ValueError(f"{self._registry} {why}: run `docker login {self._registry}`")
         return response

@@ -36,9 +36,9 @@ PER_WORKER_COUNTERS = (
 )
 HOW_TO_SEPARATE = "use setPods in place of a weight in the pod"
 SIDECAR_COUNTS_BOTH = (
-    f"Istio's sidecar counts for both processes, and both have users; {HOW_TO_SEPARATE}"
+    f"Istio's sidecar counts for both processes, and both have traffic; {HOW_TO_SEPARATE}"
 )
-SHARED_COUNTERS = f"both processes have users, and share their counters; {HOW_TO_SEPARATE}"
+SHARED_COUNTERS = f"both processes have traffic, and share their counters; {HOW_TO_SEPARATE}"
 PROBES_PER_SECOND = 2  # of each kind: the agent's, and at most one of the kubelet
 MIN_CONNECTIONS, DOUBTED_SHARE = 20, 0.05
 

@@ -10,7 +10,7 @@ BEFORE_TEXT = b"\xef\xbb\xbf \t\r\n"
 HTML = re.compile(rb"<(!doctype html|!--|(html|head|body|title|meta|script|form|h1)\b)", re.I)
 LFS_POINTER = b"version https://git-lfs.github.com/spec/"
 CREDENTIALS_ADVICE = (
-    "check that the URL leads to the file itself, and that secretRef has a login for it"
+    "check that the URL leads to the file itself, and that secretRef has credentials for it"
 )
 API_ADVICE = "an API may need the line `Accept: application/octet-stream` in `headers` of secretRef"
 

@@ -218,13 +218,13 @@ async def test_registry_gets_the_users_login(plugin, images, logins, kind):
     registry = getattr(images, kind)
     await deploy(plugin, app(registry))
     refused = await plugin.run(*DRY)
-    assert f"needs a login: run `docker login {registry.address}`; or name it" in refused.error
+    assert f"needs credentials: run `docker login {registry.address}`; or name it" in refused.error
     assert (await printed_spec(plugin, "--command", "node 'a b.js'"))["command"] == [
         "node",
         "a b.js",
     ]
     log_in(logins, registry, "wrong")
-    assert "refuses your login" in (await plugin.run(*DRY)).error
+    assert "refuses your credentials" in (await plugin.run(*DRY)).error
     log_in(logins, registry)
     assert (await printed_spec(plugin))["command"] == SERVER
 

@@ -51,7 +51,7 @@ def _headers(secret: Values) -> dict[str, str]:
     headers = http_secret.headers_of(secret, OWN_HEADERS)
     if token := http_secret.text_of(secret, TOKEN).strip():
         if any(name.lower() == "authorization" for name in headers):
-            raise ValueError(f"it has {TOKEN} and another login: must have one of them")
+            raise ValueError(f"it has {TOKEN} and other credentials: must have one of them")
         if not re.fullmatch(r"[!-~]+", token):
             raise ValueError(f"{TOKEN} must be one word in ASCII, without `Bearer`")
         headers["Authorization"] = f"Bearer {token}"

@@ -37,8 +37,8 @@ ERRORS = {
     "unavailable": "the server is not ready",
 }
 REFUSALS = {
-    401: "the login is missing or wrong, or the server needs the header X-Scope-OrgID",
-    403: "the login may not query",
+    401: "the credentials are missing or wrong, or the server needs the header X-Scope-OrgID",
+    403: "the credentials do not allow queries",
 }
 
 

@@ -24,7 +24,7 @@ VARIABLES = {"status": Kind.NUMBER, "body": Kind.JSON}
 MAX_BODY_BYTES, MAX_VALUES = 64 << 10, 500
 # These say nothing about the new version.
 NO_VERDICT: dict[int, str] = {
-    HTTPStatus.UNAUTHORIZED: "the login is missing or wrong",
+    HTTPStatus.UNAUTHORIZED: "the credentials are missing or wrong",
     HTTPStatus.NOT_FOUND: "the server does not have this URL",
     HTTPStatus.METHOD_NOT_ALLOWED: "the server takes no POST",
     HTTPStatus.TOO_MANY_REQUESTS: "the server is busy",

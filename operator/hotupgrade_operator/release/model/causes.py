@@ -54,7 +54,7 @@ class CauseId(StrEnum):
     POST_START_REQUEST = "post-start-request", "its postStart hook is a request"
     PRE_STOP_HOOK = "pre-stop-hook", "it has a preStop hook"
     AUTOSCALER = "autoscaler", "an autoscaler would take a second process's memory for load"
-    OWN_TLS = "own-tls", "it ends TLS itself, with a preStop sleep or one pod"
+    OWN_TLS = "own-tls", "it terminates TLS itself, with a preStop sleep or one pod"
     PRE_STOP_REQUEST = "pre-stop-request", "its preStop hook is a request"
     PRE_STOP_OF_REPLICA = "pre-stop-of-replica", "its preStop hook may start a failover"
     UNUSABLE_PROBE = "unusable-probe", "a probe cannot ask the new process"

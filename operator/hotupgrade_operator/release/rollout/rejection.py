@@ -27,7 +27,7 @@ from hotupgrade_operator.release.pods.stability import find_newly_unready_pod, n
 from hotupgrade_operator.release.rollout.pace import steps
 from hotupgrade_operator.release.rollout.pace.step_share import count_switched
 
-TURNED_UNREADY = "the pod turned unready after the new process got its users"
+TURNED_UNREADY = "the pod turned unready after the new process got traffic"
 
 
 def find_rejection(wanted: Wanted, rollout_states: RolloutStates) -> Rejection | None:

@@ -10,7 +10,7 @@ from hotupgrade_api.spec import HotUpgradeSpec, WrittenSpec
 from hotupgrade_api.upgrade_record import Method, Result, UpgradeRecord
 
 OWN_ROLLOUT = (
-    "the workload has rolled out the image by itself, and the operator could not have taken that "
+    "the workload has rolled out the image by itself, and the operator could not have rolled that "
     "back, or has not seen it; docs/analysis.md says which rolling updates are watched"
 )
 NO_READING = (

@@ -270,7 +270,7 @@ def _configuration_stays(wanted: Wanted, after: HotUpgradeStatus) -> str:
     if wanted.seen.workload.objects.get(wanted.app.name):
         text += (
             "; the old processes serve on, but their mounted files are the new ones, and a new pod "
-            "or a restarted container starts with the new ConfigMaps and Secrets: mend or "
+            "or a restarted container starts with the new ConfigMaps and Secrets: correct or "
             "revert them"
         )
     return text

@@ -276,7 +276,7 @@ def _handoff_problems(spec: HotUpgradeSpec) -> Iterator[str]:
     if handoff.signal is not None and spec.strategy.early_start is not None:
         yield (
             "spec.strategy.earlyStart is set: must not be set in mode Signal, where a new process "
-            "gets users as soon as it runs"
+            "gets traffic as soon as it runs"
         )
     is_transparent = handoff.mode in (HandoffMode.AUTO, HandoffMode.TRANSPARENT)
     if handoff.kept_connections is KeptConnections.MOVE and not is_transparent:

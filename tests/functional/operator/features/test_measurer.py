@@ -93,12 +93,12 @@ async def measure(provider, metric, secret, new="good", stable=("stable",)):
     [
         ({}, ""),
         ({"password": f"\ufeff{PASSWORD}\r\n"}, ""),
-        ({"password": "wrong"}, "status 401: the login is missing or wrong"),
+        ({"password": "wrong"}, "status 401: the credentials are missing or wrong"),
         ({"ca.crt": ""}, "its certificate is not accepted"),
         ({"tls.crt": "", "tls.key": ""}, "cannot query"),
         ({"ca.crt": "text"}, "cannot use the Secret login: ca.crt must be PEM"),
         ({"tls.key": "text"}, "tls.crt and tls.key must be PEM, and belong together"),
-        ({"token": "t"}, "it has token and another login"),
+        ({"token": "t"}, "it has token and other credentials"),
     ],
 )
 async def test_login_and_private_ca(real, changes, why) -> None:

@@ -118,8 +118,8 @@ def app_terminates_tls(facts: Facts) -> Iterator[Finding]:
         return
     if Termination(app.lifecycle.pre_stop).stop_delay(handoff) and (field := _sign_of_tls(app)):
         why = (
-            "shows that the app ends TLS itself, so proxies would use their connections to the old "
-            "process despite the preStop sleep"
+            "shows that the app terminates TLS itself, so proxies would use their connections to "
+            "the old process despite the preStop sleep"
         )
         remedy = "set spec.handoff.keptConnections to Leave if its clients repeat a failed request"
         yield Finding(f"{app.path}.{field}", why, remedy)

@@ -84,7 +84,7 @@ def readiness_gates(facts: Facts) -> Iterator[Finding]:
                 why = "waits for a health check that no new process gets unless spec.health has it"
                 yield Finding(field, why)
         elif not gate.startswith(GATES_OF_OPEN_KRUISE):
-            why = "keeps users from a new pod, and would not keep them from a new process"
+            why = "keeps traffic from a new pod, and would not keep it from a new process"
             yield Finding(field, why, "use a webhook in spec.analysis instead")
 
 

@@ -13,7 +13,7 @@ from hotupgrade_operator.release.pods.rollout_state import RolloutState, Rollout
 from hotupgrade_operator.release.rollout.pace.step_share import StepShare
 
 SETTLE_SECONDS = 10.0  # for clients to follow a weight
-NO_TRAFFIC = "only the old version has had users, so no pause or analysis ends by itself"
+NO_TRAFFIC = "only the old version has had traffic, so no pause or analysis ends by itself"
 
 
 def lacks_traffic(rollout_states: RolloutStates) -> bool:

@@ -26,7 +26,7 @@ def test_pause_begins_again_until_a_user_has_reached_the_new_version():
     w.wait(31)
     run(w)
     assert w.seen.status.current_step_index == 1
-    assert "only the old version has had users" in w.message("Ready")
+    assert "only the old version has had traffic" in w.message("Ready")
     assert "set spec.handoff.keptConnections to Move" in w.message("Ready")
     report(w, reached=True)
     run(w)
