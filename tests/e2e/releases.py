@@ -137,6 +137,11 @@ class Apps:
         self.namespace.kubectl("rollout", "status", app.kind, app.name, f"--timeout={SECONDS}s")
         self.until(app, "Superseded", ["v4"])
 
+    def remove_artifact(self, app, version_of_image):
+        patch = json.dumps({"spec": {"artifact": None}})
+        self.namespace.kubectl("patch", "hotupgrade", app.name, "--type=merge", "--patch", patch)
+        self.until(app, "Upgraded", [version_of_image])
+
     def process_ids(self, app):
         pods = self.namespace.pods(app.name)
         return {each.pid for pod in pods for each in processes_of(pod.uid, "server")}
@@ -279,9 +284,7 @@ def test_steps_of_the_changelog_fail_no_request_and_replace_no_pod_unasked(
         apps.until(superseded, "Superseded", ["v4"])
         assert namespace.condition(superseded.name, "Ready").status == "False"
         until_listed(namespace, {configured: "PodsCapable", superseded: "Spec"})
-        patch = json.dumps({"spec": {"artifact": None}})
-        namespace.kubectl("patch", "hotupgrade", superseded.name, "--type=merge", "--patch", patch)
-        apps.until(superseded, "Upgraded", ["v4"])
+        apps.remove_artifact(superseded, "v4")
         assert apps.process_ids(superseded) == processes != set()
         for app in paused:
             namespace.request(app.name, "promote")
