@@ -1,7 +1,8 @@
-"""Decides what becomes of the pods of a deleted HotUpgrade. controller/act/orphans.py does that.
+"""Decides what becomes of the pods of a deleted HotUpgrade. controller/act/orphans.py acts on it.
 
-An agent ends most upgrades without the operator. One that waits for a command, an image, init
-containers or a permit is rolled back. An app that runs in the twin gets what it needs to return.
+An agent finishes most upgrades without the operator. An upgrade that waits for a command, an image,
+init containers or a permit is rolled back. An app that runs in the twin gets what it needs to
+return.
 """
 
 from collections.abc import Iterable
@@ -35,11 +36,12 @@ from hotupgrade_operator.release.pods.health import WarmUp, health_of
 
 @dataclass(frozen=True)
 class Cleanup:
-    """What one pod gets now, in this order. It is clean afterwards, unless it `is_changing`."""
+    """The changes for one pod, in the order of the fields. The pod is clean afterwards, unless
+    `is_changing` is set."""
 
     roll_back: Progress | None = None
     image: ImageChange | None = None
-    init_containers: tuple[str, ...] = ()  # that get the image too
+    init_containers: tuple[str, ...] = ()  # these get the image too
     cpu: dict[str, int] | None = None
     publishes_revision: bool = False
     restores_resources: bool = False
@@ -50,7 +52,7 @@ def stopped_pods(
     seen: Iterable[PodObservation], workload: Workload, touched: TouchedData, now: datetime
 ) -> list[AssessedPod]:
     """Chooses the pods of a StatefulSet to delete before its hold ends. Nothing would run their
-    failed init container again, and it replaces no pod while one is not ready."""
+    failed init container again, and a StatefulSet replaces no pod while any pod is unready."""
     warm_up, pods = WarmUp(workload.min_ready_seconds), list[AssessedPod]()
     for each in seen:
         health = health_of(each, warm_up, now, may_have_stopped=each.name in touched.pods)
@@ -84,7 +86,8 @@ def cleanup(pod: Pod, status: AgentStatus, now: datetime) -> Cleanup:
 
 
 def _leave_twin(pod: Pod, status: AgentStatus, now: datetime) -> Cleanup:
-    """The pod is changing while it recovers, and while the twin has the app's CPU."""
+    """Returns the changes that move the app out of its twin. The pod counts as changing while it
+    recovers, and while the twin has the app's CPU."""
     record, progress = read_record(pod.metadata.annotations.injected), status.progress
     if (twin := read_twin_pod(pod, record.container, record.twin)) is None:
         return Cleanup()
@@ -103,8 +106,9 @@ def _leave_twin(pod: Pod, status: AgentStatus, now: datetime) -> Cleanup:
 
 
 def _is_down_although_ready(pod: PodObservation, touched: TouchedData) -> bool:
-    """If such a pod turns unready before its StatefulSet deletes it, it stays forever. Without the
-    status, only its last change of an image says when it stopped."""
+    """Returns whether the pod has no process, although it is ready. If such a pod turns unready
+    before its StatefulSet deletes it, it is never replaced. Without the status, only the pod's last
+    image change shows when it stopped."""
     changed_at = pod.twin.changes.at if pod.twin else ""
     return pod.is_down or bool(changed_at and may_be_down(pod, touched, changed_at))
 

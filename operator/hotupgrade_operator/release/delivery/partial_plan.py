@@ -1,4 +1,4 @@
-"""Defines what a way of delivery knows of the plan to which it adds its actions."""
+"""Defines the unfinished plan that a way of delivery gets, and to which it adds its actions."""
 
 from dataclasses import dataclass
 
@@ -9,7 +9,7 @@ from hotupgrade_operator.release.pods.rollout_state import RolloutStates
 
 @dataclass(frozen=True)
 class PartialPlan:
-    """A way of delivery gets this, and adds its actions."""
+    """The target, the states of the pods, and the actions that are decided so far."""
 
     target: Target  # the stable one during a rollback
     rollout_states: RolloutStates

@@ -66,7 +66,7 @@ class ReportPeers(_ToUpgrade):
 
 @dataclass(frozen=True)
 class SetWeight(_ToUpgrade):
-    """PUT the weight of the current step to a pod whose new process is held."""
+    """PUT the weight of the current step to a pod whose new process awaits promotion."""
 
     command: ClassVar[str] = "SetWeight"
     weight: int
@@ -222,7 +222,7 @@ class ChangeImage:
     command: ClassVar[str] = "ChangeImage"
     pod: PodObservation
     change: ImageChange
-    init_containers: tuple[str, ...] = ()  # that get the image in the same write
+    init_containers: tuple[str, ...] = ()  # these get the image in the same write
 
 
 @dataclass(frozen=True)
@@ -270,7 +270,7 @@ class InspectImage:
 
 @dataclass(frozen=True)
 class TryAgentImage:
-    """POST the short-lived pod of a trial. node: empty if any node will do."""
+    """POST the short-lived pod of a trial. `node` is empty if any node will do."""
 
     command: ClassVar[str] = "TryAgentImage"
     label: str
@@ -372,7 +372,7 @@ class ReleaseWorkload:
 
     command: ClassVar[str] = "ReleaseWorkload"
     upgraded: bool
-    # The cause for which pods are replaced. Only the history uses it.
+    # Why the pods are replaced. Only the history uses it.
     cause: Cause = field(default=NO_CAUSE, compare=False)
     # The controller must replace these pods, whichever template the workload gets next.
     outdated: tuple[PodObservation, ...] = field(default=(), compare=False)

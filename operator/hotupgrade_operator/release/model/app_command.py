@@ -19,7 +19,8 @@ def replaced_path(spec: HotUpgradeSpec, workload: Workload) -> str:
 
 
 def named_path(spec: HotUpgradeSpec, workload: Workload) -> str:
-    """Returns the path to take out of a named image, if the template tells. It is no wrapper's."""
+    """Returns the path to take out of a named image, if the template tells. A wrapper at the start
+    of the command is skipped."""
     path = replaced_path(spec, workload)
     if posixpath.basename(path) not in WRAPPERS or (spec.artifact and spec.artifact.replaces):
         return path

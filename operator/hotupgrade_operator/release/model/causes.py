@@ -15,7 +15,7 @@ from hotupgrade_api.image_status import ResolvedImage
 
 
 class CauseId(StrEnum):
-    """`words` fit into a column of a table."""
+    """The ID of a cause. `words` is a short description that fits into a column of a table."""
 
     words: str
 
@@ -126,13 +126,14 @@ WORDS = {each.value: each.words for each in CauseId}
 
 
 def describe_cause(cause: str) -> str:
-    """Adds the words to an ID, unless it is one of a later release."""
+    """Returns the ID with its description. An ID from a later release of hotupgrade has none."""
     return f"{cause}: {WORDS[cause]}" if cause in WORDS else cause
 
 
 @dataclass(frozen=True)
 class Cause:
-    """A cause with its message. `id` is empty if an earlier release has stored the message."""
+    """A cause of a rolling update with its message. `id` is empty if an earlier release of
+    hotupgrade has stored the message."""
 
     id: str = ""
     text: str = ""
@@ -145,7 +146,8 @@ class Cause:
         return cls(image.cause, image.refused)
 
     def written_to(self, image: ResolvedImage) -> ResolvedImage:
-        """Refuses the image for running pods, or accepts it if there is no message."""
+        """Returns the image marked as one that running pods cannot get. A cause without a message
+        clears that mark."""
         return msgspec.structs.replace(image, refused=self.text, cause=str(self.id) if self else "")
 
 

@@ -34,20 +34,21 @@ class FallbackReason(Enum):
     NOT_INJECTED = "NotInjected"
     NOT_CAPABLE = "NotHotCapable"
     MEMORY_HEADROOM = "MemoryHeadroom"  # the limit leaves no room for a second process
-    RESOURCE_SHORTAGE = "ResourceShortage"  # of processes, files or kernel memory, in every try
-    HAND_OVER_FAILED = "HandOverFailed"  # of the old process: the new version may be healthy
+    RESOURCE_SHORTAGE = "ResourceShortage"  # processes, files or kernel memory
+    HAND_OVER_FAILED = "HandOverFailed"  # the old process is at fault; the new one may be good
     UNREACHABLE = "AgentUnreachable"  # for so long that only a new pod helps
 
 
 @dataclass(frozen=True)
 class Finding:
-    """What a check has found in `field`. The field is empty if the message names the location."""
+    """What a check has found in `field`. `field` is empty if the message names the location."""
 
     field: str
     message: str
     remedy: str = ""
-    warning: bool = False  # no obstacle, or none that the facts show
-    id: str = ""  # a CauseId. A check leaves it empty, unless it passes on another one's cause
+    warning: bool = False  # not an obstacle, as far as the facts show
+    # A CauseId. A check leaves it empty, unless it passes on a cause that was found elsewhere.
+    id: str = ""
 
     @property
     def fact(self) -> str:
@@ -66,7 +67,7 @@ class Finding:
 class Obstacle:
     reason: FallbackReason
     finding: Finding
-    check: PreflightCheck | None = None  # that reports it before a release
+    check: PreflightCheck | None = None  # the check that reports it before a release
     is_permanent: bool = False  # a new pod would not get the version either
     may_be_temporary: bool = (
         False  # the obstacle may be temporary, so the rolling update waits a while
@@ -81,7 +82,7 @@ class Obstacle:
         return Cause(self.finding.id, self.message)
 
 
-Obstacles = Mapping[str, Obstacle]  # the first one of each pod, by its name
+Obstacles = Mapping[str, Obstacle]  # the first obstacle of each pod, by the pod's name
 
 
 @dataclass(frozen=True)
@@ -89,8 +90,8 @@ class CheckResults:
     """What the checks have found for a release. A forecast consists only of these results, and
     chooses no way."""
 
-    obstacles: tuple[Obstacle, ...]  # to the spec's hot way
-    warnings: tuple[Obstacle, ...]  # they include what could not be checked
+    obstacles: tuple[Obstacle, ...]  # what rules out the spec's hot way
+    warnings: tuple[Obstacle, ...]  # these include what could not be checked
     reasons: tuple[Obstacle, ...]  # why no second process may run
     can_roll_in_steps: bool  # steps and analysis also apply if the pods are replaced
 
@@ -115,9 +116,9 @@ class CheckResults:
 
 @dataclass(frozen=True)
 class Delivery(CheckResults):
-    way: Way | None  # None: the spec allows none that is possible
+    way: Way | None  # None: the spec allows no way that is possible
     scope: OciScope  # of the hot way
-    rules: RolloutRules  # the workload's, unless the user lets one more pod stop
+    rules: RolloutRules  # the workload's own rules, unless the user lets one more pod stop
     reruns: Reruns
     goes_back: bool  # after a stop, the previous version starts again if the new one fails
     can_replace_pods: bool  # the operator can replace single pods while the rollout is held
@@ -125,7 +126,7 @@ class Delivery(CheckResults):
     @property
     def keeps_data(self) -> bool:
         """Returns whether the previous version must not start again once the new version has
-        started, because that may have migrated the data."""
+        started, because the new version may have migrated the data."""
         return not (self.may_overlap or self.goes_back)
 
     @property

@@ -14,9 +14,10 @@ STABLE, CANARY = "stable", "canary"  # the tracks
 class CheckedAnalysis:
     """Whether spec.analysis is valid. What it has measured is in status.analysis."""
 
-    expanded: Analysis | None = None  # with the metrics of its templates; None: it has none
+    # With the metrics of its templates; None: there are no templates.
+    expanded: Analysis | None = None
     problem: str = ""
-    template_problem: str = ""  # no watch reports its correction
+    template_problem: str = ""  # no watch reports when this problem is corrected
 
 
 @dataclass(frozen=True)
@@ -29,18 +30,21 @@ class Route:
     canary_weights: tuple[int, ...] = ()  # in percent, for each rule that splits traffic
     stable: str = UNBOUND  # the revision that this track selects
     canary: str = UNBOUND
-    settled_weights: bool = False  # the proxies know them
+    settled_weights: bool = False  # the proxies have received the weights
     settled_binding: bool = False  # the proxies know which pods the tracks select
-    settled_pods: frozenset[str] = frozenset()  # names of pods that the proxies know as they are
+    settled_pods: frozenset[str] = frozenset()  # pods whose present state the proxies know
 
 
 @dataclass(frozen=True)
 class OverlapReading:
-    """What the workload's autoscalers make of a second process, beyond their tolerance."""
+    """How the workload's autoscalers would react to a second process, where it exceeds their
+    tolerance."""
 
-    memory_problem: str = ""  # which one would add pods that it might never remove
-    pods_per_start: float = 0.0  # how many pods one on CPU would add for each start in its window
-    # By resource: which one might remove pods if the app's container requested more of it.
+    memory_problem: str = ""  # which autoscaler would add pods that it might never remove
+    # How many pods an autoscaler on CPU would add for each start in its metrics window.
+    pods_per_start: float = 0.0
+    # By resource: the autoscaler that might remove pods if the app's container requested more of
+    # that resource.
     request_readers: Mapping[str, str] = field(default_factory=dict)
 
 
@@ -48,12 +52,12 @@ class OverlapReading:
 class AutoscalerReport:
     held: bool = False  # an autoscaler is held for this HotUpgrade
     problems: tuple[str, ...] = ()  # why autoscalers cannot be held or restored
-    misread: tuple[str, ...] = ()  # advice for each that the added containers mislead
+    misread: tuple[str, ...] = ()  # advice for each autoscaler that misreads injected pods
 
 
 @dataclass(frozen=True)
 class DesiredTraffic:
-    """The current step asks this of the route."""
+    """The state of the route that the current step asks for."""
 
     stable: str  # revision
     canary: str  # revision
@@ -65,7 +69,8 @@ class DesiredTraffic:
 
 @dataclass(frozen=True)
 class NetworkCondition(ConditionContent):
-    """If it is `blocking`, pods wait for the network before their upgrade starts."""
+    """The condition NetworkReady. With `blocking`, pods wait for the network before their upgrade
+    starts."""
 
     blocking: bool = False
 

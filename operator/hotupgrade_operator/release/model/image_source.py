@@ -62,11 +62,11 @@ def is_resolved(source: OciSource, image: ResolvedImage) -> bool:
 
 
 def name_with_digest(ref: str, image_id: str) -> str:
-    """NAME@sha256:DIGEST, with the name as the user wrote it. image_id: as a node reports it. Empty
-    if it has no digest that a registry knows.
+    """Returns NAME@sha256:DIGEST, with the name as the user wrote it. `image_id` is the ID that a
+    node reports. The result is empty if that ID has no digest that a registry knows.
 
-    containerd reports any repository that the node has the image from. Only that one is sure to
-    know the digest, so its name stays.
+    containerd may report any repository from which the node has the image. Only the reported
+    repository is sure to know the digest, so its name is used if it differs from the user's.
     """
     if image_digest(ref):
         return ref
@@ -93,7 +93,8 @@ def name_to_pull(pinned: str, ref: str) -> str:
 
 
 def exact_name(ref: str, image_id: str) -> str:
-    """Returns the name that gets the image which a node reports for `ref`, as far as one does."""
+    """Returns a name that pulls exactly the image that a node reports for `ref`, or `ref` if there
+    is no such name."""
     return name_to_pull(name_with_digest(ref, image_id) or ref, ref)
 
 
@@ -114,6 +115,7 @@ def followed_scope(artifact: Artifact | None) -> OciScope | None:
 
 
 def scope_image_command(ref: WorkloadRef) -> str:
-    """The webhook checks a pod for a twin without its workload, whose name is then empty."""
+    """Returns the command that enables scope Image. The workload's name is empty if the webhook
+    checks a pod without its workload."""
     workload = f"{ref.kind.lower()}/{ref.name}" if ref.name else "KIND/NAME"
     return f"kubectl hotupgrade enable {workload} --scope Image"

@@ -13,12 +13,14 @@ from hotupgrade_operator.release.model.memory import Memory
 @dataclass(frozen=True)
 class ImageView:
     enabled: bool = False  # whether the operator may inspect images
-    configs: tuple[ImageConfig, ...] = ()  # of one tag, the newest last
-    config_at_enable: ImageConfig | None = None  # from which `enable` took spec.command
-    image_command: list[str] = field(default_factory=list)  # see the status
-    names_stop_signal: bool = False  # the spec does, be it the default
-    unknown_stop_signal: str = ""  # why an old process would not get its own
-    pods_may_wait: bool = True  # for a command; not if their predecessor stops first
+    configs: tuple[ImageConfig, ...] = ()  # among images with the same tag, the newest is last
+    config_at_enable: ImageConfig | None = None  # the image from which `enable` took spec.command
+    image_command: list[str] = field(default_factory=list)  # status.imageCommand
+    names_stop_signal: bool = False  # the spec sets a stop signal, even if it is the default
+    unknown_stop_signal: str = ""  # why an old process would not get its stop signal
+    # Whether new pods may wait until their command is known; they may not if their predecessor
+    # stops first.
+    pods_may_wait: bool = True
     open: tuple[InspectionRequest, ...] = ()
     to_create: tuple[tuple[InspectionRequest, Program | None], ...] = ()  # pods
     to_delete: tuple[str, ...] = ()
@@ -44,7 +46,8 @@ class ImageView:
         return any(each.of_command for each in self.open)
 
     def find(self, ref: str, digest: str = "") -> ImageConfig | None:
-        """Without a digest, it returns the image that the tag named last."""
+        """Returns what is known about an image. Without a digest, that is the image that the tag
+        named last."""
         named = (each for each in reversed(self.configs) if ref in (each.ref, each.alias or None))
         return next((each for each in named if digest in ("", each.digest)), None)
 
@@ -58,7 +61,8 @@ class ImageView:
         return [] if self.enabled and spec.command in of_images else spec.command
 
     def own_stop_signal(self, spec: HotUpgradeSpec) -> str:
-        """It is empty if the spec leaves it to the container, which mode Signal never does."""
+        """Returns the stop signal that the spec sets, or "" if the spec leaves the choice to the
+        container. In mode Signal, the spec always decides."""
         signal = spec.handoff.stop_signal
         is_set = self.names_stop_signal or signal != "SIGTERM" or spec.handoff.signal is not None
         return signal if is_set else ""

@@ -1,4 +1,4 @@
-"""Decodes the stored status into what decisions may know of earlier reconciles.
+"""Decodes the stored status into what decisions may know about earlier reconciles.
 
 A status has two parts. The operator remembers the fields of RememberedStatus for itself. The others
 are a human-readable report, which may be truncated and reworded. A decision that read the report
@@ -30,11 +30,11 @@ class Memory(RememberedStatus, frozen=True, kw_only=True):
     # From status.upgrades, which has the last spec.revisionHistoryLimit releases.
     released_images: frozenset[str]
     unproven_images: frozenset[str]  # of the releases that have not become stable
-    once_rejected: frozenset[str]  # revisions, also if they were tried again since
+    once_rejected: frozenset[str]  # revisions, even if they have been tried again since
     last_stable_image: str
     images_since_stable: tuple[tuple[str, str], ...]  # with their start times, the newest first
     has_open_release: bool
-    hold_obstacles: dict[str, Cause]  # by image: what has ended its hold, until its rollout begins
+    hold_obstacles: dict[str, Cause]  # by image: why its hold ended, until its rollout begins
     # The last rejection came after the decision to end the hold for a rolling update.
     rejection_follows_end_of_hold: bool
     # From status.failedPods, by the pod's name. Beyond 20 pods, a pod's time begins only when

@@ -1,9 +1,10 @@
 """Decides whether a container's memory limit leaves room for a second process.
 
-The estimate for the new process is the peak of the old one. Both must leave a margin below the
-limit, or the launcher kills the new one; its guard/memory.go has the same rule. A process can grow
-faster than the launcher reacts, and cgroup v2 then kills both. So there should be room for one that
-is 50 % larger. Otherwise the container is enlarged, if the spec allows that.
+The new process is estimated to need as much memory as the old process did at its peak. Together
+they must leave a margin below the limit, or the launcher kills the new process; the launcher's
+guard/memory.go has the same rule. A process can grow faster than the launcher reacts, and cgroup v2
+then kills both processes. So there should be room for a process that is 50 % larger. Otherwise the
+container is enlarged, if the spec allows that.
 """
 
 import msgspec
@@ -16,8 +17,8 @@ START_MARGIN = 32 * MEBIBYTE  # or an eighth of the limit, if that is less
 
 
 class Headroom(msgspec.Struct, frozen=True, gc=False):
-    """All figures are bytes. `used` is of the whole container; `process` and `peak` are of the
-    process that serves. It is a struct, because a plan makes one for each pod."""
+    """All figures are bytes. `used` covers the whole container; `process` and `peak` cover the
+    process that serves. This is a struct for speed, because a plan makes one for each pod."""
 
     limit: int
     used: int
@@ -40,18 +41,19 @@ class Headroom(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def is_tight(self) -> bool:
-        """There is no room for a process that uses 50 % more, and perhaps none at all."""
+        """Returns whether there is no room for a second process that uses 50 % more than the
+        first."""
         return self.room < self._wanted_bytes
 
     @property
     def is_nearly_tight(self) -> bool:
-        """It would be tight if the container used a tenth of its limit more."""
+        """Returns whether the limit would be tight if the container used another tenth of it."""
         return self.room - self.limit // 10 < self._wanted_bytes
 
     @property
     def needed_limit(self) -> int:
         """Returns a limit, in whole MiB, that leaves the second process as much memory as a new pod
-        would have. It returns the present limit unless that is tight."""
+        would have. A limit that is not tight is returned unchanged."""
         if not self.is_tight:
             return self.limit
         both = max(self.used, self.peak) + self.limit
@@ -76,12 +78,13 @@ class Headroom(msgspec.Struct, frozen=True, gc=False):
 
 def headroom_of(launcher: LauncherStatus | None, declared_limit: int = 0) -> Headroom | None:
     """Returns None without a limit or an estimate, as while two processes run. The limit in the
-    pod's spec counts if the launcher cannot read its cgroup. It also counts if it is the lower one,
-    because the kubelet may take a minute to lower a limit that the last release has raised."""
+    pod's spec counts if the launcher cannot read its cgroup. The spec's limit also counts if it is
+    the lower one, because the kubelet may take a minute to lower a limit that the last release has
+    raised."""
     if launcher is None or len(alive := live_processes(launcher)) != 1:
         return None
     limit = min(filter(None, (launcher.memory_limit_bytes, declared_limit)), default=0)
-    # A figure of 0 is unknown. If both are, the launcher refuses the start.
+    # A figure of 0 means unknown. If both figures are unknown, the launcher refuses the start.
     used = launcher.memory_bytes or alive[0].rss_bytes
     resident = alive[0].rss_bytes or used
     # Forked workers share pages, and each counts them: their sum may exceed the container's use.

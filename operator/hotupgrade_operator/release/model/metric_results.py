@@ -115,7 +115,7 @@ def provider_of(analysis: Analysis, metric: Metric) -> AnalysisProvider:
 
 
 def process_comparisons(spec: HotUpgradeSpec) -> list[ProcessComparison]:
-    """Returns those of the metrics that have the provider `process`."""
+    """Returns the comparisons of the metrics that use the provider `process`."""
     return [each.process for each in _providers(spec).values() if each.process]
 
 
@@ -126,8 +126,8 @@ def gates(spec: HotUpgradeSpec) -> set[str]:
 
 
 def scraped_metric_names(spec: HotUpgradeSpec) -> set[str]:
-    """Names the metrics whose values may come from the old process of a pod, as long as that has
-    clients. A webhook that is no gate may read a monitoring system."""
+    """Names the metrics whose values may come from the old process of a pod, as long as that
+    process has clients. A webhook that is not a gate may read a monitoring system."""
     return {name for name, each in _providers(spec).items() if each.process is None} - gates(spec)
 
 

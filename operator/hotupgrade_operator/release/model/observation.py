@@ -65,30 +65,32 @@ BEFORE_TRAFFIC = (
 class InjectionView:
     """What a reconcile observes about the injection of new pods, for wanted/injection.py."""
 
-    retry_key: str  # see `tried_for` in the status
+    retry_key: str  # a new value repeats the checks; see `tried_for` in the status
     refused: str  # why the API server refuses an injected pod
-    is_confirmed: bool = True  # a quota's count may be behind, so a new refusal is tried again
+    # False for a new refusal, which is tried again because a quota's count may be out of date.
+    is_confirmed: bool = True
     unknown: str = ""  # why the dry run has no result
     has_quota: bool = False  # the namespace has a ResourceQuota
-    next_dry_run_seconds: float | None = None  # None: it needs no reconcile of its own
+    next_dry_run_seconds: float | None = None  # None: the next dry run needs no extra reconcile
     stuck: frozenset[str] = frozenset()  # UIDs of pods whose injection has kept failing
-    failed_node: str = ""  # of the first of them
+    failed_node: str = ""  # the node of the first stuck pod
     trial: InspectionPod | None = None
-    no_trial: str = ""  # why that pod cannot be created
-    kernel: str = ""  # of its node
+    no_trial: str = ""  # why the trial's pod cannot be created
+    kernel: str = ""  # the kernel version of the trial's node
 
 
 class PodHealth(Enum):
     """Whether a pod is available, or else why not. pods/health.py decides that."""
 
     SHUTTING_DOWN = auto()
-    NODE_LOST = auto()  # with its node
+    NODE_LOST = auto()  # the pod's node is lost
     CRASHING = auto()
     IN_GAP = auto()
     UNREADY = auto()
-    BRIEFLY_UNREADY = auto()  # it may never have stopped serving
-    UNRESPONSIVE = auto()  # the pod is ready, but its agent does not respond, so it may be in a gap
-    WITHDRAWING = auto()  # it is still ready, and may leave its Services or stop at any moment
+    BRIEFLY_UNREADY = auto()  # the pod may never have stopped serving
+    # The pod is ready, but its agent does not respond, so the pod may be in a gap.
+    UNRESPONSIVE = auto()
+    WITHDRAWING = auto()  # still ready, but may leave its Services or stop at any moment
     WARMING_UP = auto()
     AVAILABLE = auto()
 
@@ -98,87 +100,102 @@ SERVES = (*KEEPS_SERVING, PodHealth.WITHDRAWING, PodHealth.UNRESPONSIVE)
 
 
 class PodObservation(msgspec.Struct, frozen=True):
-    """One pod of the workload. agent is None where it was not asked or did not respond.
+    """One pod of the workload. `agent` is None if the agent was not asked or did not respond.
 
-    A struct, because a copy takes a tenth of a dataclass' time, and each reconcile makes some for
-    every pod.
+    This is a struct, because each reconcile copies every pod several times, and a struct is copied
+    ten times as fast as a dataclass.
     """
 
+    # Identity and life cycle.
     name: str
     uid: str
     created: str = ""  # RFC 3339
     labels: Mapping[str, str] = MappingProxyType({})
     ip: str = ""
-    restarts: int = 0  # of the app's container
+    runs: bool = True  # the pod's containers run, and the pod has an IP
+    terminating: bool = False  # the pod is being deleted; see also `is_shutting_down`
+    termination: Termination = Termination()  # the preStop hook and the grace period
+    node_is_lost: bool = False  # as Kubernetes reports it. The agent is not asked then
+    is_being_restored: bool = False  # its files are incomplete, so it must not be replaced yet
+    awaits_replacement: bool = False  # the pod has lost its sandbox before a migration
+    has_istio_proxy: bool = False
+
+    # Readiness and probes. The times are RFC 3339.
     ready: bool = True
-    unready_since: str = ""  # RFC 3339; empty also if the cause says nothing about the app
-    ready_since: str = ""  # RFC 3339
-    readiness_changed: str = ""  # RFC 3339; whatever the cause
-    # If set, `ready` does not show that its load balancer uses the pod.
-    has_outdated_gate: bool = False
+    ready_since: str = ""
+    unready_since: str = ""  # also empty if the cause says nothing about the app
+    readiness_changed: str = ""  # the last change, whatever its cause
+    has_outdated_gate: bool = False  # `ready` does not show that the load balancer uses the pod
     probes_are_gated: bool = False  # no probe of the app would fail while the app is stopped first
-    has_readiness_gate: bool = False  # its agent can make it unready
+    has_readiness_gate: bool = False  # the agent can make the pod unready
     # How long the kubelet needs to notice that the agent made the pod unready.
     unready_seconds: int | None = None
     # If set, being unready does not show that the pod has withdrawn from its Services.
     is_unready_despite_probes: bool = False
-    has_istio_proxy: bool = False
-    termination: Termination = Termination()
-    limits: Limits = Limits()
-    is_guaranteed: bool = False  # its QoS class
+    probe_note: str = ""  # why the agent cannot send the readiness probe to a new process
+    liveness_note: str = ""  # the same for the liveness probe
+    startup_note: str = ""  # the same for the startup probe
+
+    # Crashes and failed starts.
+    restarts: int = 0  # of the app's container
+    crash_looping: bool = False  # the app's container is in CrashLoopBackOff
     # Applies to the last termination of a container that shares the app's memory limit.
     was_oom_killed: bool = False
-    crash_looping: bool = False  # CrashLoopBackOff of the app
     start_problem: str = ""  # why the app's container or an init container does not run
     # `start_problem` describes the last exit, and the container runs again.
     is_between_crashes: bool = False
-    injection_problem: str = ""  # why its agent or its launcher cannot start
-    awaits_replacement: bool = False  # it has lost its sandbox before a migration
-    lacks_image: bool = False  # its node cannot pull the app's first image again
-    terminating: bool = False
-    node_is_lost: bool = False  # Kubernetes has noticed it. The agent is not asked then
-    runs: bool = True  # its containers run, and it has an IP
-    runs_named_init: bool = False  # an init container with its named version runs
-    is_being_restored: bool = False  # a new pod would start on half of the files
+    lacks_image: bool = False  # the node cannot pull the app's first image again
+
+    # What the webhook did when the pod was created.
     injected: bool = True
-    refused: str = ""  # why it was not injected
+    refused: str = ""  # why the webhook did not inject the pod
+    injection_problem: str = ""  # why the agent or the launcher cannot start
     record: InjectionRecord = InjectionRecord()
-    probe_note: str = ""  # why its readiness probe cannot be the dark probe
-    liveness_note: str = ""  # the same for its liveness probe
-    startup_note: str = ""  # the same for its startup probe
-    boot_revision: str = IMAGE_REVISION  # that the webhook gave it
-    restart: int = 0  # it was created with the configuration of every restart up to this number
-    watches: tuple[str, ...] = ()  # the kinds of objects whose changes its agent reports
-    first_image: str = ""  # that the app's container was created with
-    images: tuple[tuple[str, str], ...] = ()  # name and image, if the webhook has recorded none
-    image_digest: str = ""  # of the first image, as the node reports it
-    image_id: str = ""  # of the app's container now, as the node reports it
-    stop_signal: str = ""  # as the kubelet reports it; few kubelets do
-    command: tuple[str, ...] = ()  # that the webhook gave the app
+    boot_revision: str = IMAGE_REVISION  # the revision that the webhook gave the pod
+    runs_named_init: bool = False  # an init container with the pod's named version runs
+    restart: int = 0  # the pod was created with the configuration of all restarts up to this number
+    watches: tuple[str, ...] = ()  # the kinds of objects whose changes the agent reports
+    command: tuple[str, ...] = ()  # the command that the webhook gave the app
     # The command was left to the image. In a pod without a launcher, it was also unknown.
     command_of_image: bool = False
+
+    # The images of the pod's own containers.
+    first_image: str = ""  # the image with which the app's container was created
+    image_digest: str = ""  # of the first image, as the node reports it
+    image_id: str = ""  # of the present image of the app's container, as the node reports it
+    images: tuple[tuple[str, str], ...] = ()  # name and image, if the webhook has recorded none
+    init_images: tuple[tuple[str, str], ...] = ()  # name and image, of record.init_containers
+    stop_signal: str = ""  # as the kubelet reports it; few kubelets do
+    twin: TwinPod | None = None
+    no_twin: str = ""  # why the pod has no twin, although its scope was Image
+    image_change_refused: str = ""  # why the API server refused to change an image
+
+    # The ephemeral containers that copy, compare or check images.
+    image_containers: tuple[ImageContainer, ...] = ()
+    image_container_error: str = ""  # why the last container could not be added
+    image_container_forbidden: bool = False  # no further container can be added either
+
+    # The label and the annotations that publish the version: see objects/records/running.py.
     revision_label: str = ""
     version_annotation: str = ""
-    running_image: str = ""  # its annotation; see objects/records/running.py
-    named_version: str = ""  # its annotation; see objects/records/running.py
-    has_old_env: bool = False  # see objects/records/running.py
+    running_image: str = ""
+    named_version: str = ""
+    has_old_env: bool = False
+
+    # What the agent reports.
     agent: AgentStatus | None = None
-    agent_error: str = ""  # why it did not respond; of a pod that has not started: why it cannot
-    waiting: AgentStatus | None = None  # in place of `agent`, until it has its first version
-    boot_failure: FetchFailure | None = None  # why it lacks that version
-    init_images: tuple[tuple[str, str], ...] = ()  # name and image, of record.init_containers
-    image_containers: tuple[ImageContainer, ...] = ()
-    image_container_error: str = ""  # why the last one could not be added
-    image_container_forbidden: bool = False  # neither can others
-    enlargement: Enlargement | None = None  # room for a second process, not given back yet
-    resize_problem: str = ""  # of the kubelet
-    resize_error: str = ""  # of the kubelet, after it has accepted the resize
+    agent_error: str = ""  # why the agent did not respond, or why the pod cannot start
+    waiting: AgentStatus | None = None  # replaces `agent` until the pod has its first version
+    boot_failure: FetchFailure | None = None  # why the pod lacks its first version
+
+    # Resources, and their resize for a second process.
+    limits: Limits = Limits()
+    is_guaranteed: bool = False  # the QoS class is Guaranteed
+    enlargement: Enlargement | None = None  # added resources that have not been given back yet
+    resizing: bool = False  # the operator has just resized the pod; the kubelet may not be done
+    resize_problem: str = ""  # why the kubelet has not accepted the resize
+    resize_error: str = ""  # the kubelet's error after it has accepted the resize
     resize_refused: str = ""  # why the last enlargement failed
-    # The operator has just resized it, and the kubelet may not have finished.
-    resizing: bool = False
-    twin: TwinPod | None = None
-    no_twin: str = ""  # why it has none, although its scope was Image
-    image_change_refused: str = ""  # by the API server
 
     @property
     def first_image_key(self) -> str:
@@ -195,41 +212,42 @@ class PodObservation(msgspec.Struct, frozen=True):
 
     @property
     def progress(self) -> Progress | None:
-        """Returns the state of the pod's last upgrade."""
+        """Returns the progress of the pod's last upgrade."""
         return self.agent.progress if self.agent else None
 
     @property
     def state(self) -> PodState | None:
-        """Returns that of its last upgrade."""
+        """Returns the state of the pod's last upgrade."""
         return self.agent.progress.state if self.agent and self.agent.progress else None
 
     def upgrade_in(self, *states: PodState) -> Progress | None:
-        """Returns its last upgrade, if that has one of these states."""
+        """Returns the pod's last upgrade, if it is in one of these states."""
         return self.progress if self.state in states else None
 
     def upgrade_to(self, revision: str) -> Progress | None:
-        """Returns its last upgrade, if that is one to this revision."""
+        """Returns the pod's last upgrade, if it is an upgrade to this revision."""
         progress = self.progress
         return progress if progress and progress.revision == revision else None
 
     @property
     def open_upgrade(self) -> Progress | None:
-        """Returns its last upgrade, unless that has ended."""
+        """Returns the pod's last upgrade, unless it has ended."""
         return None if self.state in FINAL else self.progress
 
     @property
     def weight(self) -> int:
-        """Returns the share of new connections that it gives to its new process, in percent."""
+        """Returns the share of new connections that go to the new process, in percent."""
         return self.progress.weight if self.progress else 0
 
     @property
     def base_image(self) -> str:
-        """Returns the image that its agent reports; empty if that is not known."""
+        """Returns the image that the pod's agent reports, or "" if that is not known."""
         return self.agent.base.image if self.agent else ""
 
     @property
     def awaited_revision(self) -> str:
-        """Returns the revision that its boot fetches. After a restore, that may be a later one."""
+        """Returns the revision that the pod's boot fetches. After a restore, this may be a later
+        revision than `boot_revision`."""
         return (
             self.waiting.boot.revision if self.waiting and self.waiting.boot else self.boot_revision
         )
@@ -246,12 +264,14 @@ class PodObservation(msgspec.Struct, frozen=True):
 
     @property
     def is_down(self) -> bool:
-        """Returns whether it is in a gap: no process serves, even if the kubelet calls it ready."""
+        """Returns whether the pod is in a gap: no process serves, even if the kubelet reports the
+        pod as ready."""
         return self.stop is not None and self.stop.gap_since > 0
 
     @property
     def started_after_stop(self) -> bool:
-        """Returns whether its last upgrade has stopped first, and has started the new version."""
+        """Returns whether the last upgrade has stopped the old process, and then started the new
+        version."""
         return self.stop is not None and self.stop.started
 
     @property
@@ -274,16 +294,16 @@ class PodObservation(msgspec.Struct, frozen=True):
 
     @property
     def may_become_ready(self) -> bool:
-        """Returns whether it is not ready, and nothing shows that it will stay so."""
+        """Returns whether the pod is unready, and nothing suggests that it will stay unready."""
         return not (self.ready or self.keeps_crashing)
 
     @property
     def is_stopping_first(self) -> bool:
-        """Returns whether its upgrade stops first, and the new process has no clients yet."""
+        """Returns whether the upgrade stops first, and the new process has no clients yet."""
         return self.stop is not None and self.state in BEFORE_TRAFFIC
 
     def has_permit(self, permit: Permit) -> bool:
-        """Returns whether its last upgrade has got this permit, or a later one."""
+        """Returns whether the last upgrade has received this permit, or a later one."""
         return self.stop is not None and self.stop.permit.includes(permit)
 
     @property
@@ -292,7 +312,8 @@ class PodObservation(msgspec.Struct, frozen=True):
 
     @property
     def is_withdrawn_but_running(self) -> bool:
-        """Returns whether it leaves its Services for a stop, and its old process still serves."""
+        """Returns whether the pod leaves its Services for a stop, while its old process still
+        serves."""
         has_permit = self.stop is not None and self.stop.permit is Permit.WITHDRAW
         return has_permit and self.is_stopping_first and not self.is_down
 
@@ -302,7 +323,7 @@ class PodObservation(msgspec.Struct, frozen=True):
 
     @property
     def has_restarted_since_upgrade(self) -> bool:
-        """A launcher remembers its last upgrade until its container ends."""
+        """A launcher remembers its last upgrade until its container exits."""
         return self.launcher is not None and self.launcher.upgrade is None
 
     @property
@@ -319,13 +340,13 @@ class PodObservation(msgspec.Struct, frozen=True):
 
     @property
     def has_keeper(self) -> bool:
-        """Returns whether its twin only keeps the sockets, while the app stops first."""
+        """Returns whether the twin only keeps the sockets, while the app stops first."""
         return self.twin is not None and self.record.stop_first
 
     @property
     def is_enlarged(self) -> bool:
-        """Returns whether its launcher has the limits that the operator asked for. It reports no
-        CPU limit if the kubelet enforces none."""
+        """Returns whether the launcher reports the limits that the operator asked for. The launcher
+        reports no CPU limit if the kubelet enforces none."""
         launcher, asked = self.launcher, self.enlargement
         if launcher is None or asked is None or launcher.memory_limit_bytes < asked.limit_bytes:
             return False
@@ -333,15 +354,16 @@ class PodObservation(msgspec.Struct, frozen=True):
 
     @property
     def has_restarted_enlarged(self) -> bool:
-        """Returns whether its container has started with the enlarged limits. The app may have
-        sized itself for those, and a `resourceFieldRef` has put them into its variables."""
+        """Returns whether the app's container has started with the enlarged limits. The app may
+        have sized itself for those, and a `resourceFieldRef` has put them into its variables."""
         before = self.enlargement.restarts if self.enlargement else None
         return before is not None and self.restarts > before
 
     @property
     def is_shutting_down(self) -> bool:
-        """Returns whether it is deleted, or its launcher is stopping. A node that shuts down or
-        evicts the pod stops the containers while the API server still shows them running."""
+        """Returns whether the pod is being deleted, or its launcher is stopping. A node that shuts
+        down or evicts the pod stops the containers while the API server still shows them
+        running."""
         launcher = self.launcher
         return self.terminating or (launcher is not None and launcher.stopping)
 
@@ -354,14 +376,15 @@ class PodObservation(msgspec.Struct, frozen=True):
 
 @dataclass(frozen=True)
 class Observation:
-    """Functions take it as `seen`."""
+    """What one reconcile has observed. Functions take it as `seen`."""
 
     namespace: str
     name: str
     uid: str
     generation: int
-    spec: HotUpgradeSpec  # the user's, with defaults. If that cannot be read: the last accepted one
-    status: HotUpgradeStatus  # to write the next one. Decisions read `memory`
+    # The user's spec with defaults, or the last accepted spec if the user's cannot be read.
+    spec: HotUpgradeSpec
+    status: HotUpgradeStatus  # only for writing the next status. Decisions read `memory`
     pods: tuple[PodObservation, ...] = ()
     workload: Workload = field(default_factory=Workload)
     unreadable: str = ""  # why the spec cannot be read
@@ -373,20 +396,20 @@ class Observation:
     admission: Admission = NOT_ASKED
     edit: TemplateEdit = NO_EDIT
     injection: InjectionView | None = None  # None: the image is not followed
-    misread: str = ""  # why an autoscaler would scale injected pods wrongly, with the cure
+    misread: str = ""  # why an autoscaler would scale injected pods wrongly, with the remedy
     overlap_reading: OverlapReading = UNREAD_OVERLAP
     leftover_trial_pods: tuple[str, ...] = ()  # names; their trials have ended
     can_follow: bool = True  # whether the operator may hold rollouts
     version_labels: tuple[str, ...] = ()  # the chart's images.versionLabels
-    can_change_images: bool = True  # whether it may change images of pods
+    can_change_images: bool = True  # whether the operator may change images of pods
     request: str = ""  # the annotation hotupgrade.io/request
     analysis: CheckedAnalysis = NO_ANALYSIS
     route: Route = NO_ROUTE
     can_hold_autoscalers: bool = True  # whether the operator may patch autoscalers
-    operator_shortage: str = ""  # which of its limits is too low for all pods, with the cure
+    operator_shortage: str = ""  # which limit of the operator is too low, with the remedy
     trust: str = ""  # digest of the CA bundle for the agents; empty: do not send it
     authors: managed_fields.Authors = managed_fields.UNKNOWN
-    defaults: DefaultsStatus | None = None  # with which `spec` was completed; None: as stored
+    defaults: DefaultsStatus | None = None  # the defaults in `spec`; None: the stored ones
 
     @cached_property
     def memory(self) -> Memory:

@@ -1,9 +1,9 @@
 """Decides which of the workload's images a pod was created with, and which it certainly was not.
 
-Other webhooks may change the name in a pod: they choose a mirror, add a digest, or replace the tag
-with one. So the name alone does not always tell. But two releases may also differ only in their
-repository, so a similar name is no proof. To take an old pod for one with a failed version would
-end a halt, and stop the last healthy replica.
+Other webhooks may rewrite the image's name in a pod: they choose a mirror, add a digest, or replace
+the tag with a digest. So the name alone does not always identify the image. But two releases may
+also differ only in their repository, so a similar name is no proof. If the operator mistook an old
+pod for one with a failed version, it would end a halt and stop the last healthy replica.
 
 A pod with an agent counts as upgraded only by the exact name: `runs_its_image` in
 pods/rollout_state.py.
@@ -28,7 +28,7 @@ def origin(seen: Observation, pod: PodObservation, pod_image: str) -> str:
         IMAGE_REVISION,
     )
     if hold is None or was_upgraded_hot:
-        return pod_image  # it may be from any earlier template
+        return pod_image  # the pod may be from any earlier template
     releases = seen.memory.images_since_stable
     known = [hold.good_image, hold.image, *(image for image, _ in releases)]
     unseen = [image for image in hold.overtaken_images if image not in known]
@@ -38,7 +38,8 @@ def origin(seen: Observation, pod: PodObservation, pod_image: str) -> str:
     similar = [name for name in names if _may_be_rewritten_to(name, pod_image)]
     # The newest first. An image that was set after the pod's creation is the last choice.
     earlier = [image for image, started in releases if started and started <= pod.created]
-    # The hold gives a new pod the good image, unless a later one may have changed its data.
+    # During a hold, a new pod gets the good image, unless a later image may have changed the pod's
+    # data.
     has_later = seen.memory.touched.includes(pod.name)
     likely = [*earlier, hold.good_image] if has_later else [hold.good_image, *earlier]
     choice = [name for name in (*likely, *unseen) if name in similar] or similar
@@ -46,8 +47,8 @@ def origin(seen: Observation, pod: PodObservation, pod_image: str) -> str:
 
 
 def overtaken_images(seen: Observation) -> frozenset[str]:
-    """Returns the images that came after the good one and before the held one, and never became
-    stable. It includes those that no operator has seen."""
+    """Returns the images that were set after the good image and before the held image, and never
+    became stable. The result includes images that no operator has seen."""
     hold, memory = seen.workload.hold.record, seen.memory
     if hold is None:
         return frozenset()
@@ -57,9 +58,10 @@ def overtaken_images(seen: Observation) -> frozenset[str]:
 
 
 def other_images(seen: Observation, pods: Sequence[PodObservation], name: str) -> frozenset[str]:
-    """Returns the first images of these pods that a template with this name certainly does not
-    give. A webhook may change the name, so that a new pod would get the same image again. Without a
-    dry run, only a pod with the template's image shows that none does."""
+    """Returns those first images of the pods that certainly differ from the template's image
+    `name`. A webhook may rewrite the name, so a different name alone proves nothing. A dry run
+    shows what a new pod would get. Without a dry run, the result is empty unless some pod has the
+    template's image."""
     digests = {pod.first_image: pod.image_digest for pod in pods if pod.first_image}
     if digests.keys() <= {name}:
         return frozenset()
@@ -83,8 +85,9 @@ def other_images(seen: Observation, pods: Sequence[PodObservation], name: str) -
 def _is_other_image(
     name: str, pod_image: str, digests: Mapping[str, str], releases: Collection[str]
 ) -> bool:
-    """Another repository alone is no proof. It needs the digests that the nodes report, or a
-    release from that repository."""
+    """Returns whether the pod's image certainly differs from `name`. A different repository proves
+    that only together with the digests that the nodes report, or with a known release from that
+    repository."""
     if is_other_release(name, pod_image):
         return True
     if _path(name) == _path(pod_image) or _name_same_digest(name, pod_image):

@@ -24,8 +24,8 @@ from hotupgrade_operator.release.model.observation import Observation
 
 @dataclass(frozen=True)
 class ImageCheck:
-    """The container that resolves an image's tag, and checks that the path is in the image. whole:
-    it checks that the app's container could start with the image."""
+    """The container that resolves an image's tag, and checks that the path is in the image. With
+    `whole`, it checks instead that the app's container could start with the image."""
 
     container: str
     ref: str
@@ -35,20 +35,20 @@ class ImageCheck:
 
 @dataclass(frozen=True)
 class Comparison:
-    """Two containers in one of the pods with a first image: `lister` writes the listing of that
-    image to the store, and `container` compares the image `ref` with it."""
+    """Two containers in a pod that was created with `first_image`: `lister` writes the list of that
+    image's files to the store, and `container` compares the image `ref` with the list."""
 
     container: str
     ref: str
     first_image: str  # PodObservation.first_image_key
     lister: str
-    listing: str  # its name in the store
+    listing: str  # the name of the list in the store
     wanted: AppContainer  # as far as the spec tells
 
 
 @dataclass(frozen=True)
 class Resolved:
-    """The spec is accepted. Pods that came later may still have to compare its image."""
+    """The spec is accepted. Pods that were created later may still have to compare its image."""
 
     image: ResolvedImage = field(default_factory=ResolvedImage)
     comparisons: tuple[Comparison, ...] = ()
@@ -65,7 +65,7 @@ class Unresolved:
 
 
 class Pulling(Unresolved):
-    """A node pulls the image, or the first pod will. This ends by itself."""
+    """A node pulls the image, or the first pod will. This state ends without a user's help."""
 
     reason = Reason.RESOLVING_IMAGE
 
@@ -74,7 +74,7 @@ class Pulling(Unresolved):
 class PullingForRollout(Pulling):
     """The workload's own rollout brings the image, as soon as a node has reported its command."""
 
-    obstacle: Cause = NO_CAUSE  # why it cannot come hot, unless the template shows that
+    obstacle: Cause = NO_CAUSE  # why a hot upgrade is impossible, unless the template shows it
 
 
 class PullingInNewPod(Pulling):
@@ -89,8 +89,8 @@ class Unavailable(Unresolved):
 
 @dataclass(frozen=True)
 class CheckingSource(Pulling):
-    """An agent fetches a known digest from a new URL, or under a new name. `token` is that of the
-    rolling update that must first bring a pod which can."""
+    """An agent fetches a known digest from a new URL, or under a new name. If no pod is able to, a
+    rolling update must first create one, and `token` identifies that rolling update."""
 
     token: str = ""
     reason = Reason.CHECKING_SOURCE
@@ -98,7 +98,7 @@ class CheckingSource(Pulling):
 
 @dataclass(frozen=True, kw_only=True)
 class BadSource(Unresolved):
-    """That check has failed, or no pod can make it. `reason` may be a FailureReason."""
+    """The check of the source has failed, or no pod can run it. `reason` may be a FailureReason."""
 
     reason: str
 
@@ -109,7 +109,7 @@ class Invalid:
 
     message: str  # what is wrong, where, and what it must be
     reason: Reason = Reason.INVALID_SPEC
-    unwatched: bool = False  # a change of an object without a watch may end it
+    unwatched: bool = False  # the fix may be in an object that the operator does not watch
 
 
 Resolution = Resolved | Pulling | Unavailable | BadSource | Invalid
@@ -134,8 +134,8 @@ def spec_with_ref(spec: HotUpgradeSpec, image: str) -> HotUpgradeSpec:
 
 def pinned_spec(spec: HotUpgradeSpec, image: ResolvedImage) -> HotUpgradeSpec:
     """Returns the spec with the image's digest. Revision IDs, status.history and
-    status.acceptedSpec are made from it, so it must stay the same in every release. They store an
-    image that only new pods can get with `requires: Restart`."""
+    status.acceptedSpec are made from the result, so it must stay the same in every release of
+    hotupgrade. They store an image that only new pods can get with `requires: Restart`."""
     artifact = with_digest(spec.artifact, image)
     if artifact is not None and image.refused:
         artifact = replace(artifact, requires=ArtifactRequires.RESTART)

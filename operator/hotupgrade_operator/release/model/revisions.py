@@ -25,8 +25,8 @@ MAX_BYTES = 128 << 10  # etcd takes 1.5 MiB, of which spec and status.acceptedSp
 
 @dataclass(frozen=True)
 class Target:
-    """A revision to upgrade pods to. image: the followed image that it is the program of; empty:
-    none is followed."""
+    """A revision to upgrade pods to. `image` is the followed image that contains the revision's
+    program, or empty if no image is followed."""
 
     revision: str
     version: str = ""
@@ -35,7 +35,8 @@ class Target:
 
     @property
     def is_named(self) -> bool:
-        """Returns whether the spec has named it, so that no image brings it to a new pod."""
+        """Returns whether the spec names this version, so that a new pod does not get it from its
+        image."""
         return self.artifact is not None and not self.image
 
 
@@ -43,7 +44,7 @@ IMAGE = Target(IMAGE_REVISION)
 
 
 def last_accepted(memory: RememberedStatus) -> Target:
-    """Returns what the last accepted spec asks for, also if that was rejected since."""
+    """Returns what the last accepted spec asks for, even if it has been rejected since."""
     if memory.rejected_revision and memory.rejected_generation == memory.accepted_generation:
         return from_history(memory, memory.rejected_revision)
     if not memory.update_revision:
@@ -52,27 +53,28 @@ def last_accepted(memory: RememberedStatus) -> Target:
 
 
 def wanted_artifact(artifact: Artifact | None, memory: RememberedStatus) -> Artifact | None:
-    """Returns what the operator has resolved the spec's artifact to, as far as it remembers."""
+    """Returns the spec's artifact with the image and digest that the memory has for it."""
     if follows_workload(artifact):
         return last_accepted(memory).artifact
     return with_digest(artifact, memory.image)
 
 
 def wanted_revision(artifact: Artifact | None, memory: RememberedStatus) -> str:
-    """Returns the artifact's revision, with the restart that it has had or is to have."""
+    """Returns the artifact's revision, including its finished or pending restart."""
     program, restart = revision_of(artifact), memory.restart
     return with_restart(program, restart.number) if restart.program == program else program
 
 
 def stable(memory: RememberedStatus) -> Target:
-    """Returns what a rollback goes back to."""
-    # Pods may have different images, so their own program gets no version.
+    """Returns the stable target, to which a rollback returns."""
+    # Pods may have different images, so the program of a pod's own image has no version name.
     is_own = program_of(memory.stable_revision) == IMAGE_REVISION
     return from_history(memory, memory.stable_revision, "" if is_own else memory.stable_version)
 
 
 def previous_stable(memory: RememberedStatus) -> HistoryEntry:
-    """Returns the stable revision before the present one and its restarts, or the image's own."""
+    """Returns the revision that was stable before the present one, ignoring restarts. If there is
+    none, returns the revision of the image's own program."""
     present = program_of(memory.stable_revision)
     for known in reversed(memory.history):
         if known.result == STABLE and program_of(known.revision) != present:
@@ -96,7 +98,7 @@ def is_rejected(memory: RememberedStatus, revision: str, generation: int) -> boo
 
 def named_version(memory: RememberedStatus, revisions: Iterable[str]) -> str:
     """Names a version among these revisions that a pod without hotupgrade would not have, or
-    returns "". Such a pod has a followed image anyway."""
+    returns "". A followed image does not count, because a plain pod gets it too."""
     followed = {program_of(each.revision) for each in memory.history if each.image}
     named = sorted(set(map(program_of, revisions)) - {"", IMAGE_REVISION} - followed)
     return (memory.stable_version or named[0]) if named else ""
@@ -122,7 +124,7 @@ def version_name(revision: str, version: str, memory: RememberedStatus) -> str:
     program, restart = program_of(revision), restart_of(revision)
     if is_own := program == IMAGE_REVISION:
         version = memory.image_version
-    # A followed image is the same version whether it came hot or with new pods.
+    # A followed image is the same version whether it was delivered hot or by new pods.
     followed = {entry.revision for entry in memory.history if entry.image}
     same = {program, IMAGE_REVISION, *map(program_of, followed if is_own else ())}
     is_shared = any(name == version and program_of(other) not in same for other, name in known)
@@ -143,7 +145,8 @@ class Rejection:
     """Why a revision was rejected."""
 
     revision: str
-    pod: str  # that failed; empty: the analysis, the deadline or a person is the reason
+    # The pod that failed; empty if the analysis, the deadline or a user caused the rejection.
+    pod: str
     reason: str
     message: str
 
@@ -164,8 +167,8 @@ def record_attempt(memory: Memory, target: Target, time: str, limit: int) -> Mem
 
 
 def update_entry_names(memory: Memory, target: Target) -> Memory:
-    """The spec may change the source or the version name of the same bytes, and a workload
-    may get another tag of the same image."""
+    """Updates the target's history entry. The spec may change the source or the version name of the
+    same bytes, and a workload may get another tag of the same image."""
     known = entry(memory, target.revision)
     names = (target.artifact, target.version, target.image)
     if known is None or (known.artifact, known.version, known.image) == names:

@@ -1,4 +1,5 @@
-"""Defines what follows from an observation, before any action. The package `wanted` finds it."""
+"""Defines the desired state that follows from an observation, before any action. The package
+`wanted` computes it."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -36,15 +37,16 @@ from hotupgrade_operator.release.model.revisions import Target, entry, from_hist
 
 
 class Release(Enum):
-    """What kind of release a reconcile has before it. `_classify` in wanted/find.py decides that.
+    """The kind of release that a reconcile handles. `_classify` in wanted/find.py decides the kind.
 
     A held rollout keeps its kind if the spec becomes invalid meanwhile, because an undo must still
     work. So whether a valid spec follows the image is another question: `Wanted.follows_workload`.
     """
 
     NAMED = auto()  # the spec names the version, has no artifact, or is invalid
-    LEFT_TO_WORKLOAD = auto()  # new pods bring the followed image, or have brought it
-    DELIVERED_HOT = auto()  # the followed image has come hot, and the rollout is no longer held
+    # The workload's own rollout delivers the followed image, or has delivered it.
+    LEFT_TO_WORKLOAD = auto()
+    DELIVERED_HOT = auto()  # the followed image was delivered hot, and the hold has ended
     NEW_IMAGE = auto()  # the rollout is held for another image
     RESTART = auto()  # the rollout is held for new settings, with the good image
     UNDO = auto()  # the rollout is held, and the template has the good image and settings again
@@ -62,33 +64,36 @@ class AssessedPod(PodObservation, frozen=True, dict=True):
     """A pod, with what the spec, the status and the time say about it."""
 
     health: PodHealth = PodHealth.UNREADY
-    origin: str = ""  # its first image, as the pod template named it: model/origin.py
-    no_launcher_reason: str = ""  # why it has no launcher, though a new pod gets one
+    origin: str = ""  # the first image, as the pod template named it: model/origin.py
+    no_launcher_reason: str = ""  # why the pod has no launcher, though a new pod gets one
     outdated_settings: str = ""  # settings that only the launcher of a new pod has
-    incapable_reason: str = ""  # why it cannot go hot, although its agent says that it can
-    started_with: str = IMAGE_REVISION  # the revision that it started with; empty: unknown
-    # By program: the revision of a restart that the pod has because it was created afterwards.
+    incapable_reason: str = ""  # why a hot upgrade is impossible, whatever the agent reports
+    started_with: str = IMAGE_REVISION  # the pod's first revision; empty if unknown
+    # Maps a program to the revision of a restart that the pod counts as having, because the pod was
+    # created after that restart.
     restart_revisions: Mapping[str, str] = MappingProxyType({})
-    restarts_in_place: bool = False  # it has a twin, and needs no other image
+    restarts_in_place: bool = False  # the pod has a twin, but the restart needs no other image
     may_overlap: bool = True  # Delivery.may_overlap, for functions that get only the pod
     not_enlarged_reason: str = ""  # why the container cannot be enlarged now
-    needs_replacement: bool = False  # it has not responded for so long that only a new pod helps
-    upgrade_has_ended: bool = False  # it has not responded for so long that none is under way
-    is_agent_starting: bool = False  # it is new, and its agent needs a moment longer than its app
-    is_skipped: bool = False  # its node is lost, and the upgrade goes on without it
+    needs_replacement: bool = False  # unresponsive for so long that only a new pod helps
+    upgrade_has_ended: bool = False  # unresponsive for so long that its upgrade must be over
+    is_agent_starting: bool = False  # the pod is new, and its agent starts a moment after its app
+    is_skipped: bool = False  # the pod's node is lost, and the upgrade goes on without the pod
     stale_values_reason: str = ""  # why a named version would keep old values of the app's objects
     missing_from_spec: str = ""  # the part of the spec that the pod was created without
-    needs_no_launcher: bool = False  # it missed the webhook, and no release waits for it
-    is_outgoing: bool = False  # an edit of the template replaces it, and brings the version
+    needs_no_launcher: bool = False  # the pod missed the webhook, and no release waits for it
+    # An edit of the template replaces the pod, and the new pod gets the version.
+    is_outgoing: bool = False
 
     @property
     def serves(self) -> bool:
-        """Returns whether traffic reaches its app, as far as known. It need not be available."""
+        """Returns whether traffic reaches the pod's app, as far as known. The pod need not be
+        available."""
         return self.health in SERVES
 
     @property
     def keeps_serving(self) -> bool:
-        """Returns whether it is available, or only needs time for that."""
+        """Returns whether the pod is available, or is only warming up."""
         return self.health in KEEPS_SERVING
 
     @property
@@ -100,7 +105,7 @@ class AssessedPod(PodObservation, frozen=True, dict=True):
 
     @property
     def reason(self) -> str:
-        """Returns why it is not hot capable, or does not respond."""
+        """Returns why the pod is not hot capable, or why its agent does not respond."""
         return self.incapable_reason or (self.agent.reason if self.agent else self.agent_error)
 
     @property
@@ -118,10 +123,11 @@ class AssessedPod(PodObservation, frozen=True, dict=True):
 
     @property
     def committed_revision(self) -> str:
-        """Returns what its container runs after a restart, as far as that is known."""
+        """Returns the revision that the app's container would run after a restart, as far as
+        known."""
         if self.agent is None:
             return self.revision_label or self.first_revision
-        if self.agent.superseded:  # its launcher does not start what the store has committed
+        if self.agent.superseded:  # the launcher does not start what the store has committed
             return IMAGE_REVISION
         committed, progress = self.agent.committed_revision, self.agent.progress
         # A pod that was restored without the webhook has its last image, and an empty store.
@@ -134,19 +140,20 @@ class AssessedPod(PodObservation, frozen=True, dict=True):
 
     @property
     def runs_own_program(self) -> bool:
-        """Returns whether it has committed no other program than its image's, as far as known."""
+        """Returns whether the pod has committed no program other than that of its image, as far as
+        known."""
         return program_of(self.committed_revision) in ("", IMAGE_REVISION)
 
     @property
     def program_of_container(self) -> str:
         """Returns the revision of the image that the app's container has. After a restart of the
-        node, an init container with that image may keep the pod from starting. Its agent is not
-        asked then, and its label may be behind."""
+        node, an init container with that image may keep the pod from starting. The pod's agent is
+        not asked then, and the pod's label may be out of date."""
         return self.twin.app.version.revision if self.twin and not self.runs else IMAGE_REVISION
 
     @cached_property  # a plan needs it several times
     def headroom(self) -> Headroom | None:
-        """It is None without a limit or an estimate, as while two processes run."""
+        """Returns None without a memory limit or an estimate, as while two processes run."""
         if not self.may_overlap:
             return None
         if self.twin is not None and not (self.twin.shares_memory or self.restarts_in_place):
@@ -174,7 +181,8 @@ class ImageFacts:
 
 @dataclass(frozen=True)
 class DueCheck:
-    """A pod fetches these files, or is about to. `has_begun`: its agent has the command."""
+    """A source check: the pod fetches these files, or is about to. `has_begun` means that the pod's
+    agent has the command."""
 
     pod: PodObservation
     id: str
@@ -184,28 +192,30 @@ class DueCheck:
 
 @dataclass(frozen=True)
 class Wanted:
-    """What one reconcile wants. Functions take it as `wanted`."""
+    """The desired state in one reconcile. Functions take it as `wanted`."""
 
     seen: Observation
-    now: datetime  # when that was observed. A whole reconcile decides with this time
+    now: datetime  # the time of the observation, which the whole reconcile uses
     release: Release
-    # In force: with the metrics of its templates, and its image's digest. Until the present spec is
-    # accepted, this is the last accepted one.
+    # The spec in force, with the metrics of its templates and the digest of its image. Until the
+    # present spec is accepted, this is the last accepted spec.
     spec: HotUpgradeSpec
-    memory: Memory  # the only one that a plan reads. Each phase passes on its changes with it
+    memory: Memory  # the only memory that a plan reads. Each phase passes on a changed copy
     target: Target  # the revision that the spec asks for
     resolution: Resolution
     delivery: Delivery  # of the target
-    forecast: CheckResults  # for the next image. Differs only if pods run their own image
+    # The checks for the next image. They differ from `delivery` only if the pods run their own
+    # image.
+    forecast: CheckResults
     pods: tuple[AssessedPod, ...] = ()
     images: ImageView = NO_IMAGES
     scope: OciScope | None = None  # None: no valid spec follows the workload's image
-    followed_image: str = ""  # of the pod template, if it comes hot or has come hot
+    followed_image: str = ""  # the template's image, if it is held or was delivered hot
     rolls_out_image: bool = False  # the workload's own rollout brings another image
     unresolved_name: str = ""  # for people: the present spec's version, until the spec is accepted
     source_checks: tuple[DueCheck, ...] = ()
-    awaits_edit: bool = False  # that rollout brings an edit that the version may need
-    comes_with_edit: bool = False  # the new pods of such an edit bring the version instead
+    awaits_edit: bool = False  # the workload's rollout delivers an edit that the version may need
+    comes_with_edit: bool = False  # the new pods of such an edit start with the version instead
 
     def using_memory(self, memory: Memory) -> Self:
         """Returns a copy with this memory, for the next phase of the plan."""
@@ -291,8 +301,9 @@ class Wanted:
         return max(early.first_wave_seconds, self.seen.workload.min_ready_seconds) if early else 0
 
     def image_to_publish(self, pod: PodObservation, revision: str) -> str | None:
-        """Returns the pod's running image with this revision, or an empty text for that of its
-        spec. It returns None if the annotation has it already, or if it is not known."""
+        """Returns the value that the pod's running-image annotation needs for this revision; ""
+        stands for the image in the pod's spec. Returns None if the annotation already has the
+        value, or if the value is not known."""
         if program_of(revision) == IMAGE_REVISION:
             image = pod.first_image if pod.twin and pod.running_image else ""
         else:

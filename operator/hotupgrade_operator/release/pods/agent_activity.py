@@ -40,29 +40,31 @@ def is_idle(status: AgentStatus) -> bool:
 
 
 def is_watchable(status: AgentStatus) -> bool:
-    """Returns whether a watch reports its next change: only those of an upgrade are reported."""
+    """Returns whether a watch would report the agent's next change. A watch reports only the
+    changes of an upgrade."""
     progress = status.recovery or status.progress
     upgrading = progress is not None and (progress.state not in FINAL or bool(progress.turn))
     return upgrading and _launcher_runs(status)
 
 
 def acts_on_fetches(wanted: Wanted) -> bool:
-    """Returns whether pods get an image's container or a network path while they fetch."""
+    """Returns whether the operator must act while a pod fetches: add a container with the image, or
+    open a network path."""
     artifacts = (wanted.spec.artifact, *(entry.artifact for entry in wanted.seen.memory.history))
     opens = wanted.spec.network_policy.mode is NetworkPolicyMode.MANAGE
     return opens or any(image_source(each) is not None for each in artifacts)
 
 
 def skipped_states(status: AgentStatus, *, reports_fetch: bool) -> tuple[PodState, ...]:
-    """Returns the states that a watch need not report after this status. With `reports_fetch`, it
-    has to report the end of a fetch."""
+    """Returns the states that a watch need not report after this status. With `reports_fetch`, the
+    watch has to report the end of a fetch."""
     last = status.progress
     is_reported = last and (last.stop_first or (reports_fetch and last.state is PodState.FETCHING))
     return () if is_reported else TRANSIENT_STATES
 
 
 def is_failed(status: AgentStatus) -> bool:
-    """Returns whether its last upgrade has failed."""
+    """Returns whether the agent's last upgrade has failed."""
     return status.progress is not None and status.progress.state is PodState.FAILED
 
 

@@ -21,7 +21,7 @@ class Budget:
     def of(
         cls, pods: Iterable[AssessedPod], replicas: int, unavailable: int, *, warm: bool = False
     ) -> Self:
-        """With `warm`, it is the budget that follows when all pods have warmed up."""
+        """With `warm`, returns the budget that will apply when all pods have warmed up."""
         found = (p for p in pods if p.keeps_serving and (warm or p.health is PodHealth.AVAILABLE))
         return cls(frozenset(pod.uid for pod in found), replicas - unavailable)
 
@@ -50,15 +50,15 @@ def safe_to_delete(
     """Chooses among the pods that would keep a StatefulSet from rolling after its hold.
 
     A kubelet that restarts reports all its pods as unready, and their deletion would take a quorum
-    down. So a pod that may still serve goes only if all others are available, also those that have
-    not been created yet.
+    down. So a pod that may still serve is deleted only if all other pods are available, including
+    those that have not been created yet.
     """
     budget = Budget.of(all_pods, max(replicas, len(all_pods)), unavailable=1)
     return [pod for pod in stuck if budget.allows(pod) or not _may_still_serve(pod)]
 
 
 def _may_still_serve(pod: AssessedPod) -> bool:
-    """Returns whether it will probably be ready again without help."""
+    """Returns whether the pod will probably be ready again without help."""
     may_stop = pod.is_stopping_first and pod.has_permit(Permit.STOP)
     is_known = pod.responds and pod.progress is not None and pod.recovery is None
     return pod.health is PodHealth.BRIEFLY_UNREADY and is_known and not may_stop

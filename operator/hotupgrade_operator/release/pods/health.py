@@ -1,7 +1,8 @@
-"""Decides whether a pod is available, and why not. A reconcile does that once: `pod.health`.
+"""Decides whether a pod is available, and why not. A reconcile decides this once, as `pod.health`.
 
 Kubernetes calls a pod available if it has been ready for minReadySeconds. A pod that stops first
-may be ready without a process, so this asks for more, and never for less.
+may be ready without a process, so this module adds conditions to those of Kubernetes, and drops
+none.
 """
 
 from collections.abc import Iterable
@@ -12,7 +13,7 @@ from hotupgrade_api.stop_first import Permit, TouchedData
 from hotupgrade_operator.objects.kube.timestamps import format_unix_time, seconds_since
 from hotupgrade_operator.release.model.observation import PodHealth, PodObservation
 
-# A load balancer drops an unready pod, and takes it back only after its own health checks. If the
+# A load balancer drops an unready pod, and adds it again only after its own health checks. If the
 # next pod stopped before that, the load balancer could have none left.
 LOAD_BALANCER_SECONDS = 60
 # A restarted kubelet may report healthy pods as unready until their next probe. That takes up to
@@ -25,7 +26,7 @@ class WarmUp:
     """How many seconds a pod must have served before it is available."""
 
     min_ready: int
-    after_stop: int = 0  # of a process that has started after a stop
+    after_stop: int = 0  # applies to a process that has started after a stop
 
 
 def health_of(

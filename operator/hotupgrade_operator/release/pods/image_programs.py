@@ -1,7 +1,8 @@
 """Notices a new image whose program does not run, because a named version replaces it.
 
-That may be a rebuild of an old release, or a new one that its author expects to run. Only a person
-knows which. So the status says so until they edit spec.artifact, remove it, or ask to `retry`.
+The image may be a rebuild of an old release, or a new release that its author expects to run. Only
+the user knows which. So the status reports the image until the user edits spec.artifact, removes
+it, or requests `retry`.
 """
 
 from collections.abc import Iterator
@@ -19,7 +20,8 @@ MAX_DIGESTS = 16  # pods are not trusted to keep the status small
 
 @dataclass(frozen=True)
 class _ReplacedProgram:
-    """The program of one pod's image. `is_named`: it is the same file as the named version."""
+    """The program of one pod's image. `is_named` means that it is the same file as the named
+    version."""
 
     image: str
     architecture: str
@@ -28,7 +30,8 @@ class _ReplacedProgram:
 
 
 def next_programs(wanted: Wanted, *, is_new: bool) -> ImagePrograms:
-    """`is_new` means that the release is so young that its apply may still bring an image."""
+    """Returns the next status.programs. `is_new` means that the release has only just begun, so the
+    same apply may still change the image."""
     target, known = wanted.target, wanted.memory.programs
     if target.artifact is None or not target.is_named:
         return ImagePrograms()

@@ -1,4 +1,5 @@
-"""Decides where each pod is on its way to a revision, and whether a failure counts against that.
+"""Decides where each pod is on its way to a revision, and whether a failure counts against the
+revision.
 
 A pod is done only when it has proven the revision. A failure that lies in the pod, such as a lack
 of memory, must not reject a good version.
@@ -28,9 +29,10 @@ SHORTAGES = (FailureReason.MEMORY_HEADROOM, FailureReason.RESOURCE_SHORTAGE)
 
 
 class RolloutState(Enum):
-    """The values are reasons and labels of metrics, so they stay when a member is renamed."""
+    """Where a pod is on its way to a revision. The values are reasons of conditions, and the values
+    of the metric label `standing`, so they stay when a member is renamed."""
 
-    ABSENT = "Absent"  # it is starting, terminating or skipped, so there is nothing to do
+    ABSENT = "Absent"  # the pod is starting, terminating or skipped; nothing is to be done
     NOT_INJECTED = "NotInjected"
     UNREACHABLE = "AgentUnreachable"
     NOT_CAPABLE = "NotHotCapable"
@@ -38,20 +40,19 @@ class RolloutState(Enum):
     # committed.
     SUPERSEDED = "Superseded"
     OTHER = "OtherUpgrade"  # an upgrade to another revision is under way
-    WAITING = "Waiting"  # it can start
+    WAITING = "Waiting"  # the pod's upgrade can start
     RUNNING = "Running"
-    AWAITING_PROMOTION = (
-        "Held"  # the new process is healthy, and waits with its weight for a promotion
-    )
-    BOOTED = "Booted"  # it started with the revision, and is not ready or does not run its file
-    REPLACED = "Replaced"  # it was created with a rejected image, so it has no hot way back
+    AWAITING_PROMOTION = "Held"  # the new process is healthy, and keeps its weight meanwhile
+    # The pod started with the revision, but is not ready or does not run the revision's file.
+    BOOTED = "Booted"
+    # The pod was created with a rejected image, so it cannot be rolled back hot.
+    REPLACED = "Replaced"
     FAILED = "Failed"
     DONE = "Done"
 
 
-REPORTED = tuple(
-    each for each in RolloutState if each is not RolloutState.REPLACED
-)  # see `reported_state`
+# See `reported_state`.
+REPORTED = tuple(each for each in RolloutState if each is not RolloutState.REPLACED)
 IN_FLIGHT = (RolloutState.RUNNING, RolloutState.AWAITING_PROMOTION, RolloutState.OTHER)
 SERVING = (RolloutState.DONE, RolloutState.AWAITING_PROMOTION)
 FINISHED = (RolloutState.ABSENT, RolloutState.DONE)
@@ -60,7 +61,7 @@ NEEDS_NO_ARTIFACT = (RolloutState.DONE, RolloutState.BOOTED, RolloutState.OTHER)
 
 
 class RolloutStates(tuple[tuple[AssessedPod, RolloutState], ...]):
-    """Has each pod with its state. Every selection keeps their order."""
+    """The pods, each with its state. Every selection keeps their order."""
 
     def at(self, *kinds: RolloutState) -> list[AssessedPod]:
         return [pod for pod, rollout_state in self if rollout_state in kinds]
@@ -96,8 +97,8 @@ class RolloutStates(tuple[tuple[AssessedPod, RolloutState], ...]):
 
 
 class Attempt(msgspec.Struct, frozen=True, dict=True):
-    """The present attempt at a target. A struct, because a plan makes one for each pod that
-    starts."""
+    """The present attempt at a target. This is a struct for speed, because a plan makes one for
+    each pod that starts."""
 
     wanted: Wanted
     target: Target
@@ -116,8 +117,9 @@ class Attempt(msgspec.Struct, frozen=True, dict=True):
         return pod.committed_revision == self.target.revision and pod.uid not in self.in_flight
 
     def command_id(self, tries: int = 0) -> str:
-        """A restarted operator sends the same ID, so the agent acts on it once. It has the UID of
-        the HotUpgrade, because a new one counts from 1 again."""
+        """Returns the ID of the upgrade command. A restarted operator sends the same ID, so the
+        agent acts only once. The ID contains the UID of the HotUpgrade, because a re-created
+        HotUpgrade counts its attempts from 1 again."""
         owner, number = self.wanted.seen.uid, self.wanted.memory.attempt
         return command_id(self.target.revision, owner, number, tries)
 
@@ -135,8 +137,8 @@ class Attempt(msgspec.Struct, frozen=True, dict=True):
         tries, is_kept = self.tries_of(pod), _keeps_version(pod, revision)
         if last.interrupted and tries <= 1 and not (is_kept or killed_for_memory(pod)):
             return False
-        # A try of a rejected attempt may fail before its rollback arrives. It lacks the fix, so it
-        # must not reject a retry. A pod that keeps the failed version would get no new try.
+        # A try of a rejected attempt may fail before its rollback arrives. That try lacks the fix,
+        # so it must not reject a retry. A pod that keeps the failed version would get no new try.
         was_rejected = revision in self.wanted.memory.once_rejected
         was_abandoned = was_rejected and is_older(last.id, self.command_id()) and not is_kept
         failed_now = pod.uid in self.in_flight and last.revision == revision
@@ -163,14 +165,14 @@ class Attempt(msgspec.Struct, frozen=True, dict=True):
 
 
 def find_rollout_states(wanted: Wanted, target: Target) -> RolloutStates:
-    """On the way forward, every pod goes to the same target."""
+    """Returns the states of the pods in an upgrade, where every pod has the same target."""
     attempt = Attempt(wanted, target)
     return RolloutStates((pod, _forward_state(pod, attempt)) for pod in wanted.pods)
 
 
 def find_rollback_states(wanted: Wanted, replaced: Collection[str] = ()) -> RolloutStates:
-    """On the way back, each pod goes to the stable target for its image. `replaced` names the pods
-    that were created with the rejected one."""
+    """Returns the states of the pods in a rollback, where each pod returns to the stable target for
+    its image. `replaced` names the pods that were created with the rejected image."""
     attempts = {each.revision: Attempt(wanted, each) for each in (IMAGE, stable(wanted.memory))}
 
     def rollout_state(pod: AssessedPod) -> RolloutState:
@@ -181,7 +183,8 @@ def find_rollback_states(wanted: Wanted, replaced: Collection[str] = ()) -> Roll
 
 
 def stable_target(memory: Memory, pod: AssessedPod) -> Target:
-    """Returns the stable revision, or `image` for a pod that was created with its image."""
+    """Returns the stable target, or the target `image` for a pod that was created with the stable
+    image."""
     target = stable(memory)
     # With a twin, the app's container may no longer have its first image.
     has_first = pod.twin is None or pod.twin.app.version.revision == IMAGE_REVISION
@@ -208,17 +211,18 @@ def _forward_state(pod: AssessedPod, attempt: Attempt) -> RolloutState:
 
 
 def _restarts_between_releases(pod: AssessedPod, attempt: Attempt) -> bool:
-    """Returns whether only its launcher is missing, and its agent says that the next one starts the
-    revision. The status would otherwise take each restart of a container for an upgrade."""
+    """Returns whether only the pod's launcher does not respond, and the agent reports that the next
+    launcher will start the revision. The status would otherwise report each restart of a container
+    as an upgrade."""
     is_at_rest = not (attempt.wanted.memory.has_open_release or pod.open_upgrade)
     has_agent = pod.agent is not None
     return has_agent and is_at_rest and attempt.is_committed_in(pod) and not pod.lacks_image
 
 
 def _is_unready_by_stop(wanted: Wanted, pod: AssessedPod) -> bool:
-    """Returns whether it has not been back in its Services since its last stop. A pipeline must
-    wait for that, even if the release has its result: a revision becomes stable without its young
-    pods, and a rejection comes before the previous version has started again."""
+    """Returns whether the pod has not returned to its Services since its last stop. A pipeline must
+    wait for the return, even if the release already has a result: a revision can become stable
+    without its young pods, and a rejection comes before the previous version has started again."""
     progress, memory = pod.progress, wanted.memory
     if progress is None or pod.stop is None:
         return False
@@ -226,9 +230,9 @@ def _is_unready_by_stop(wanted: Wanted, pod: AssessedPod) -> bool:
     if pod.is_down or pod.recovery or began <= pod.unready_since <= ended:
         return True
     # A pod that an undone release has stopped or withdrawn must serve again first, or the undo
-    # would succeed while it is down. The end of its gap is not enough: it gets clients only when
-    # the kubelet has probed it again. An undo has no hold if it is that of a named version, or has
-    # missed the webhook.
+    # would succeed while the pod is down. The end of the gap is not enough: the pod gets clients
+    # only when the kubelet has probed it again. An undo has no hold if it undoes a named version,
+    # or if it has missed the webhook.
     is_unheld = memory.has_open_release and not wanted.release.holds_rollout
     known = entry(memory, memory.stable_revision)
     if not (wanted.release is Release.UNDO or is_unheld) or (
@@ -291,7 +295,8 @@ def _observed_state(pod: AssessedPod, attempt: Attempt) -> RolloutState:
 
 def _init_runs_other_version(pod: AssessedPod, attempt: Attempt) -> bool:
     """Returns whether a starting pod's init containers run another version than the named one. If
-    that fails or hangs, the pod never starts, and only a rolling update brings the fix."""
+    such an init container fails or hangs, the pod never starts, and only a rolling update brings
+    the fix."""
     if attempt.wanted.release is not Release.NAMED or pod.waiting or pod.boot_failure:
         return False
     has_other = pod.boot_revision != program_of(attempt.target.revision)
@@ -302,7 +307,7 @@ def _state_without_response(pod: AssessedPod, attempt: Attempt) -> RolloutState:
     target = attempt.target
     is_new = pod.runs_own_program and pod.origin == target.image and not attempt.is_stable
     if is_new and not (pod.may_overlap or pod.node_is_lost):
-        return RolloutState.BOOTED  # another new pod would do no better
+        return RolloutState.BOOTED  # a replacement would fail in the same way
     # A pod commits a version that touches data before its start, and is ready while clients wait.
     is_proven = pod.ready and target.revision != attempt.wanted.memory.touched.revision
     is_done = is_proven and attempt.is_committed_in(pod) and not _may_be_unused(pod, attempt)
@@ -310,7 +315,8 @@ def _state_without_response(pod: AssessedPod, attempt: Attempt) -> RolloutState:
 
 
 def _may_be_unused(pod: AssessedPod, attempt: Attempt) -> bool:
-    """Only its launcher can tell whether the app runs a file that the command does not name."""
+    """Returns whether the app might not run the version's file. Only the launcher can tell whether
+    the app runs a file that the command does not name."""
     artifact = attempt.target.artifact
     if artifact is None or attempt.is_stable or attempt.wanted.follows_workload:
         return False
@@ -320,9 +326,10 @@ def _may_be_unused(pod: AssessedPod, attempt: Attempt) -> bool:
 
 
 def _state_without_launcher(pod: AssessedPod, attempt: Attempt) -> RolloutState:
-    """A pod that was created with a followed image has the target. Such a pod is no canary,
-    because neither routes nor an analysis find it. Otherwise a pod may lack the launcher only if
-    the image's command was not known, if injection was suspended, or if it stays without one."""
+    """A pod that was created with a followed image has the target. Such a pod cannot serve as a
+    canary, because neither routes nor an analysis can find it. Otherwise a pod may lack the
+    launcher only if the image's command was not known, if injection was suspended, or if no release
+    waits for its launcher."""
     target, memory = attempt.target, attempt.wanted.memory
     step = memory.current_step_index if target.revision == memory.update_revision else 0
     has_steps_left = not attempt.is_stable and step < len(attempt.wanted.seen.spec.strategy.steps)
@@ -348,7 +355,8 @@ def has_restart(pod: AssessedPod, revision: str) -> bool:
 
 
 def reported_state(pod: AssessedPod, rollout_state: RolloutState) -> RolloutState:
-    """Status and metrics call a pod unreachable if it is done but does not respond."""
+    """Returns the state that the status and the metrics show. They call a pod unreachable if it is
+    done but does not respond."""
     if rollout_state is RolloutState.REPLACED:
         return RolloutState.BOOTED
     if rollout_state is RolloutState.WAITING and pod.agent and pod.agent.superseded:
@@ -366,7 +374,8 @@ def failed_hand_over(pod: AssessedPod) -> Progress | None:
 
 
 def killed_for_memory(pod: AssessedPod) -> Progress | None:
-    """Returns the pod's last upgrade if the kernel ended the container with both processes."""
+    """Returns the pod's last upgrade if the kernel killed the container while both processes
+    ran."""
     last = pod.upgrade_in(PodState.FAILED) if pod.was_oom_killed and pod.stop is None else None
     if last is None or last.retired or not last.interrupted:
         return None
@@ -375,12 +384,12 @@ def killed_for_memory(pod: AssessedPod) -> Progress | None:
 
 
 def must_stop_first(pod: AssessedPod) -> bool:
-    """Returns whether its last upgrade only showed that no second process may run."""
+    """Returns whether the pod's last upgrade only showed that no second process may run."""
     return not pod.may_overlap and pod.stop is None and failed_hand_over(pod) is not None
 
 
 def is_permanently_blocked(pod: AssessedPod, rollout_state: RolloutState) -> bool:
-    """Returns whether its agent waits for a container that the kubelet never starts, or for a
+    """Returns whether the pod's agent waits for a container that the kubelet never starts, or for a
     change of the pod that the API server refuses."""
     if rollout_state not in IN_FLIGHT or (progress := pod.progress) is None:
         return False
@@ -403,7 +412,7 @@ def found_other_libraries(pod: AssessedPod) -> Progress | None:
 
 
 def fetch_failed(pod: AssessedPod) -> Progress | None:
-    """Returns the pod's last upgrade if it did not get the program."""
+    """Returns the pod's last upgrade if the agent could not fetch the program."""
     return _failed_with(pod, FailureReason.FETCH_FAILED, FailureReason.STORE_FULL)
 
 
@@ -419,7 +428,8 @@ def uses_own_program(pod: AssessedPod, revision: str, image: str) -> bool:
 
 
 def needs_no_copy(pod: AssessedPod, revision: str, image: str) -> bool:
-    """Returns whether a restart finds its program in the pod: its own, or a running copy."""
+    """Returns whether a restart finds its program in the pod: the image's own program, or the copy
+    that runs."""
     running = pod.committed_revision
     is_restart = running != revision and program_of(running) == program_of(revision)
     return is_restart or uses_own_program(pod, revision, image)

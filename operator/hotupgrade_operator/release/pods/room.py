@@ -1,7 +1,8 @@
 """Decides whether a container has room for a second process, and how much to add if it has not.
 
 A start without enough memory or CPU would harm the process that serves. The launcher shows the new
-process the written limits, so that it does not size itself for room that it loses again.
+process the written limits, so that it does not size itself for resources that are removed again
+after the upgrade.
 """
 
 import math
@@ -13,7 +14,8 @@ from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.release.model.observation import PodObservation
 from hotupgrade_operator.release.model.wanted import AssessedPod
 
-# A start is cheap below either of these: its CPU time, and how long it takes the whole CPU limit.
+# A start counts as cheap if it stays below either value: its CPU time, or the time for which it
+# would use the whole CPU limit.
 CHEAP_CPU_SECONDS = 2.0
 CHEAP_SECONDS_AT_LIMIT = 3.0
 CANNOT_SHOW_LIMITS = (
@@ -33,7 +35,7 @@ def may_resize(spec: HotUpgradeSpec) -> bool:
 
 def lacks_memory(pod: AssessedPod, spec: HotUpgradeSpec) -> bool:
     """Returns whether a second process must not start in the pod for lack of memory. With HotOnly,
-    a tight limit is no obstacle, because the release would otherwise never complete."""
+    a tight limit is not an obstacle, because the release would otherwise never complete."""
     room = pod.headroom
     if room is None or not (room.is_insufficient or (room.is_tight and spec.strategy.may_roll)):
         return False
@@ -46,7 +48,8 @@ def can_enlarge(pod: AssessedPod, spec: HotUpgradeSpec) -> bool:
 
 
 def why_not_enlarged(pod: AssessedPod, spec: HotUpgradeSpec) -> str:
-    """Says why the container cannot be enlarged. It is empty if it can be, or nobody asks."""
+    """Says why the container cannot be enlarged. The result is empty if it can be enlarged, or if
+    the spec allows no resize."""
     why = pod.not_enlarged_reason
     if pod.twin is not None and (pod.twin.shares_memory or not pod.restarts_in_place):
         why = "it shares the limits of its pod with a twin; raise those"
@@ -57,7 +60,8 @@ def why_not_enlarged(pod: AssessedPod, spec: HotUpgradeSpec) -> str:
 
 def limits_to_add(pod: AssessedPod, spec: HotUpgradeSpec) -> tuple[int, int]:
     """Returns the limits that the container still needs, in bytes and millicores. Each is 0 if the
-    present one will do. HotOnly needs only the memory, so a lack of CPU must not prevent that."""
+    present limit is enough. HotOnly needs only the memory, so a lack of CPU must not prevent the
+    memory from being added."""
     has, room = pod.enlargement, pod.headroom
     limit = room.needed_limit if room and room.is_tight and not (has and has.limit_bytes) else 0
     is_later = limit and not spec.strategy.may_roll
@@ -72,12 +76,13 @@ def stays_enlarged(pod: PodObservation, spec: HotUpgradeSpec) -> bool:
 
 def needs_added_memory(pod: PodObservation) -> bool:
     """Returns whether a process has sized itself for the enlarged limit, and would be killed at the
-    written one. The next release ends that process, at the latest."""
+    written one. That process stops with the next release at the latest."""
     return pod.launcher is not None and pod.launcher.needs_enlarged_memory
 
 
 def written_limits(pod: PodObservation) -> WrittenLimits | None:
-    """Returns what the launcher is to show the new process; None if it need not, or cannot."""
+    """Returns the limits that the launcher is to show the new process. Returns None if the
+    container is not enlarged, or if the launcher cannot show other limits."""
     is_able = pod.launcher is not None and pod.launcher.shows_written_limits
     return pod.enlargement.written if pod.enlargement and is_able else None
 

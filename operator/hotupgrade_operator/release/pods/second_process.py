@@ -1,4 +1,4 @@
-"""Decides whether a second process runs in a pod, and what the pod shows against one.
+"""Decides whether a second process runs in a pod, and whether the pod shows signs that none should.
 
 An app may have one identity for each pod, which two processes would share. room.py decides whether
 there is memory and CPU for both.
@@ -36,7 +36,8 @@ def has_two_processes(pod: PodObservation) -> bool:
 
 
 def reports_two_processes(agent: AgentStatus) -> bool:
-    """A process that will start counts too, and so does an old one until it is drained."""
+    """Returns whether the agent reports two processes. A process that is about to start counts, and
+    so does an old process until it is drained."""
     if agent.recovery or (agent.progress is not None and agent.progress.state not in FINAL):
         return True
     return agent.launcher is not None and len(live_processes(agent.launcher)) > 1
@@ -54,7 +55,8 @@ def identity_sign(seen: Observation) -> str:
 
 def identity_signs(launcher: LauncherStatus) -> Iterator[str]:
     for each in live_processes(launcher):
-        # Each member listens there, also one whose short connections to the others were not seen.
+        # Every member of a gossip cluster listens on this port. That identifies a member even if
+        # its short connections to the others were not seen.
         gossips = any(socket.has_port(GOSSIP_PORT) for socket in each.sockets)
         ports = [*each.connects_to, *([GOSSIP_PORT] if gossips else [])]
         yield from (f"port {p}, that of {BY_PORT[p]}" for p in ports if p in BY_PORT)

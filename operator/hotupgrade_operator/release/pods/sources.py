@@ -1,4 +1,5 @@
-"""Decides which source nobody has fetched from, and which pods can check it or pass on a file.
+"""Finds sources that no pod has fetched from, and the pods that can check a source or pass on a
+file.
 
 A pod does not fetch a file whose digest it has. So without a check, a new URL or name with a known
 digest would count as released, whatever the server has there.
@@ -23,7 +24,8 @@ SOURCE_FAILURES = (*UNVERIFIED, FailureReason.FETCH_FAILED, FailureReason.TOO_LA
 @dataclass(frozen=True)
 class KnownDigest:
     """`files` is the spec's artifact with only those files whose digest had another source or name.
-    `field` is the first of these digests in the spec, and `version` names what it belonged to."""
+    `field` is the spec's field with the first of these digests, and `version` names the version
+    that had this digest before."""
 
     files: Artifact
     field: str
@@ -54,14 +56,16 @@ def known_digest(
 
 
 def artifact_of(memory: RememberedStatus, revision: str) -> Artifact | None:
-    """Returns where new pods get this revision's file from. None: from no server."""
+    """Returns the artifact from which new pods fetch this revision, or None if they fetch it from
+    no server."""
     found = (e for e in reversed(memory.history) if program_of(e.revision) == program_of(revision))
     artifact = next((each.artifact for each in found if each.artifact), None)
     return artifact if artifact and _files(artifact) else None
 
 
 def status_of(pod: PodObservation) -> AgentStatus | None:
-    """Returns what its agent says, or its boot while the pod waits for its first version."""
+    """Returns the status of the pod's agent, or that of its boot while the pod waits for its first
+    version."""
     return (pod.agent or pod.waiting) if pod.is_live else None
 
 
@@ -83,7 +87,7 @@ def pods_with_files(
 
 def _files(artifact: Artifact) -> dict[str, tuple[str, Source]]:
     """Returns digest and source by platform, which is "" for a single file. A node finds an image
-    by its digest, so that has no such file."""
+    by its digest, so an image has no entry."""
     if artifact.source is not None and artifact.sha256 is not None:
         return {} if artifact.source.oci else {"": (artifact.sha256, artifact.source)}
     return {name: (file.sha256, file.source) for name, file in artifact.platforms.items()}

@@ -14,14 +14,15 @@ from hotupgrade_operator.objects.kube.timestamps import format_unix_time, is_bef
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.pods.rollout_state import FINISHED, RolloutState, RolloutStates
 
-UNHEALTHY = (RolloutState.BOOTED, RolloutState.FAILED)  # young pods, too
+# Even a young pod in such a state prevents stability.
+UNHEALTHY = (RolloutState.BOOTED, RolloutState.FAILED)
 START_SECONDS = 120.0  # a pod that takes longer may never find a node; it is upgraded when it runs
 
 
 def is_stable(wanted: Wanted, rollout_states: RolloutStates) -> bool:
     """Returns whether every pod that is older than the upgrade runs the revision, and more than
-    half of all pods do: there may be few old ones. At least one must be ready, and the
-    verdict on the revision must be there."""
+    half of all pods run it. The second rule matters if there are few old pods. At least one pod
+    with the revision must be ready, and the analysis must have reached its verdict."""
     if none_is_ready(rollout_states) or is_missing_pods(wanted) or wanted.memory.awaits_verdict:
         return False
     left = rollout_states.without(*FINISHED)
@@ -53,11 +54,11 @@ def none_is_ready(rollout_states: RolloutStates) -> bool:
 
 
 def find_newly_unready_pod(rollout_states: RolloutStates, revision: str) -> AssessedPod | None:
-    """Returns a pod that has turned unready since the revision got traffic. One that was unready
+    """Returns a pod that has turned unready since the revision got traffic. A pod that was unready
     before does not count: the revision may be the fix.
 
-    The kubelet may need longer than a short window. So a pod also counts after its window, while
-    no pod that has committed the revision is ready.
+    The kubelet may notice a failure only after a short rollback window has ended. So a pod also
+    counts after its window, as long as no pod that has committed the revision is ready.
     """
     also_committed = none_is_ready(rollout_states)
     for pod in rollout_states.present:

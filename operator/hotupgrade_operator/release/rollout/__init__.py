@@ -4,7 +4,7 @@ A plan has these phases. features/plan.py runs the first three, and plan.py the 
 
     1 catch_up.py                 what the memory has missed
     2 requests.py                 promote, pause, resume, abort, retry, restart, undo
-    3 features/plan.py            where each pod stands, and the measurements
+    3 features/plan.py            the state of each pod, and the measurements
     4 decision.py                 upgrade, wait or roll back (rejection.py), and the step (`pace`)
     5 actions/action_list.py      commands, labels, what `delivery` adds, and the end of the hold
     6 plan.py                     which version may have touched the data: delivery/data

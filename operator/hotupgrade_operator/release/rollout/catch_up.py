@@ -26,7 +26,8 @@ from hotupgrade_operator.release.wanted.spec.same_apply import has_just_begun
 
 
 def update_memory(wanted: Wanted, *, lacks_verdict: bool) -> Wanted:
-    """lacks_verdict: the errors of the upgrade that the memory names may still reject it."""
+    """`lacks_verdict` means that the error analysis may still reject the upgrade that the memory
+    names."""
     wanted = DataVersions.of(wanted).wanted
     if not wanted.is_accepted:
         return wanted
@@ -44,8 +45,9 @@ def update_memory(wanted: Wanted, *, lacks_verdict: bool) -> Wanted:
 
 
 def _has_lost_stable_version(wanted: Wanted) -> bool:
-    """Returns whether a container has restarted with its image's program, as one of 0.5.0 does if
-    the tag has moved. Its agent would ignore a command with the ID that it has carried out."""
+    """Returns whether a container has restarted with its image's program, as a container of 0.5.0
+    does if the tag has moved. Its agent would ignore a command with the ID that it has carried
+    out."""
     if wanted.target.revision != wanted.memory.stable_revision:
         return False
     present = Attempt(wanted, wanted.target).command_id().rpartition(".")[0]  # without the try
@@ -60,8 +62,9 @@ def _is_new_release(wanted: Wanted) -> bool:
 
 
 def _complete_previous_upgrade(wanted: Wanted) -> Memory:
-    """The spec may change at the moment when the last pod gets the revision before: that one is
-    stable now. It needs its verdict, because a rollback of the next one returns to it."""
+    """Records the previous revision as stable if the spec has changed just when the last pod got
+    that revision. The revision needs its verdict first, because a rollback of the next revision
+    returns to it."""
     memory, previous = wanted.memory, last_accepted(wanted.memory)
     decided = (wanted.target.revision, memory.stable_revision, memory.rejected_revision)
     if previous.revision in decided or unproven_pods(wanted):
@@ -73,8 +76,9 @@ def _complete_previous_upgrade(wanted: Wanted) -> Memory:
 
 
 def _rejection_has_ended(wanted: Wanted) -> bool:
-    """Another image in a followed workload is like an edit of the spec: if the one that was rolled
-    back comes again, it is tried again. If a user has ended the hold, pods run that one."""
+    """Returns whether the rejection no longer applies. A new image in a followed workload is like
+    an edit of the spec: if the image that was rolled back is set again later, it is tried again. If
+    a user has ended the hold, the pods run the rejected image."""
     memory, known = wanted.memory, last_rejected(wanted.memory)
     if not wanted.follows_workload or memory.rejected_revision in ("", wanted.target.revision):
         return False
@@ -82,8 +86,9 @@ def _rejection_has_ended(wanted: Wanted) -> bool:
     was_halted = memory.touched.revision == memory.rejected_revision  # an edit may be its fix
     if not (known and known.image in images) or wanted.release.holds_rollout or was_halted:
         return True
-    # A pod has failed while the end of the hold was on its way, as from a former leader. The
-    # rolling update counts. Otherwise its success would be reported as a rollback forever.
+    # A pod has failed while the write that ends the hold was still in flight, for example from a
+    # former leader. The rolling update then decides the result. Otherwise its success would be
+    # reported as a rollback forever.
     return memory.rejection_follows_end_of_hold and known.reason not in DELIBERATE_REJECTIONS
 
 

@@ -30,7 +30,7 @@ class Goal(Enum):
 
     KEEP = "keep"  # the present spec is not accepted (yet), so every pod keeps its revision
     UPGRADE = "upgrade"  # every pod to the wanted revision
-    ROLL_BACK = "roll back"  # every pod to the stable revision: the wanted one was rejected
+    ROLL_BACK = "roll back"  # every pod to the stable revision: the wanted revision was rejected
     WAIT = "wait"  # the upgrade is paused, or the workload's own rollout comes first
     HALT = "halt"  # the rejected revision may have changed data, so no pod goes back
 
@@ -65,7 +65,7 @@ class Decision:
 
 
 def decide(wanted: Wanted, rollout_states: RolloutStates) -> tuple[Wanted, Decision]:
-    """`rollout_states` are those on the way to the wanted revision."""
+    """`rollout_states` refer to the wanted revision."""
     # A pod says nothing about a revision that is stable, or whose upgrade has not begun.
     is_judged = wanted.is_under_way and not _waits_for_rollout(wanted, wanted.target)
     rejection = find_rejection(wanted, rollout_states) if is_judged else None
@@ -84,7 +84,7 @@ def decide(wanted: Wanted, rollout_states: RolloutStates) -> tuple[Wanted, Decis
 
 def needs_new_pods(wanted: Wanted, goal: Goal) -> bool:
     """Returns whether pods are replaced although the spec is not accepted: none of them can check
-    its image, or they mislead an autoscaler."""
+    its image, or an autoscaler misreads them."""
     is_misread = goal is Goal.KEEP and bool(wanted.memory.injection.misled)
     return is_misread or isinstance(wanted.resolution, PullingInNewPod)
 
@@ -124,7 +124,8 @@ def _fallback(
 
 
 def _waits_for_rollout(wanted: Wanted, target: Target) -> bool:
-    """An upgrade that has begun goes on: the rollout may wait for what it fixes."""
+    """Returns whether the workload's own rollout comes first. An upgrade that has begun continues,
+    because the rollout may be waiting for the fix that the upgrade delivers."""
     memory = wanted.memory
     if memory.update_revision == target.revision:
         return False
@@ -134,9 +135,10 @@ def _waits_for_rollout(wanted: Wanted, target: Target) -> bool:
 
 
 def _rolls_out_fix(wanted: Wanted, target: Target) -> bool:
-    """An edit of the template may be what a rolled back version lacked, so it would fail again in
-    an old pod. The rollout may itself wait for the version: after a halt, or if the stable one
-    crashes with the edit."""
+    """Returns whether the workload rolls out an edit that a rolled-back version may need. That
+    version would fail again in an old pod, so its retry waits. The retry does not wait if the
+    rollout may itself be waiting for the version: after a halt, or if the stable version crashes
+    with the edit."""
     known, workload = entry(wanted.memory, target.revision), wanted.seen.workload
     if not (known and known.result == REJECTED) or wanted.memory.touched.revision:
         return False

@@ -1,7 +1,7 @@
 """Wanted -> Plan: decides what one reconcile does, and what it remembers before it acts.
 
 A plan depends only on what is observed and on the time. An operator that restarts in the middle of
-a plan makes the rest of it again.
+a plan decides the remaining actions again.
 """
 
 from dataclasses import dataclass, field
@@ -35,7 +35,7 @@ from hotupgrade_operator.release.rollout.rejection import is_overdue
 class Plan(Decision):
     """Adds the actions to the decision."""
 
-    memory: Memory  # the stored one, as the phases changed it
+    memory: Memory  # the stored memory, as the phases have changed it
     stages: ActionStages = field(default_factory=ActionStages)
     proven: Target | None = None  # the target, if it has proven itself and is stable from now on
     overdue: bool = False  # no progress for progressDeadlineSeconds

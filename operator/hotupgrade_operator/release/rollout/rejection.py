@@ -38,8 +38,8 @@ def find_rejection(wanted: Wanted, rollout_states: RolloutStates) -> Rejection |
         if failure := _failure_in_pod(wanted, pod, rollout_state):
             return Rejection(revision, pod.name, *failure)
     if unready := find_newly_unready_pod(judged, revision):
-        # Where no pod goes back, there is no hurry. One restart of the container after the commit
-        # is no verdict either, because the node or a person may have caused it.
+        # If no pod would be rolled back, the rejection can wait. One restart of the container after
+        # the commit proves nothing either, because the node or a person may have caused it.
         is_first_restart = unready.restarts <= 1 and unready.has_restarted_since_upgrade
         is_recent = seconds_since(unready.unready_since, wanted.now) < failed_start.GRACE_SECONDS
         if not (is_recent and (wanted.delivery.keeps_data or is_first_restart)):
@@ -58,8 +58,9 @@ def find_rejection(wanted: Wanted, rollout_states: RolloutStates) -> Rejection |
 
 
 def _may_lack_edit(wanted: Wanted, pod: AssessedPod) -> bool:
-    """A version may fail in a pod of the earlier template only because it needs the new one. Such a
-    pod is still seen for a while after the workload has reported the end of its rolling update."""
+    """A version may fail in a pod of the earlier template only because it needs the new template.
+    Such a pod is still seen for a while after the workload has reported the end of its rolling
+    update."""
     memory, workload = wanted.memory, wanted.seen.workload
     has_rolled = memory.rolled_token == workload.token != "" and not workload.rolling
     is_old = memory.fallback_revision == wanted.target.revision != pod.boot_revision
@@ -90,7 +91,8 @@ def _failure_in_pod(
         return None
     if failure := failed_under_traffic(pod):
         return failure
-    # A new pod has no old process. Only with a followed image does it get the libraries, too.
+    # A new pod has no old process. It gets the version's libraries too only if the image is
+    # followed.
     if wanted.followed_image:
         new_pod_helps = any((failed_hand_over(pod), found_other_libraries(pod), fetch_failed(pod)))
     else:
@@ -120,8 +122,9 @@ def _stays_unused(wanted: Wanted, pod: AssessedPod) -> str:
 
 
 def crash_suffix(wanted: Wanted, target: Target, *, names_log: bool = False) -> str:
-    """Returns the end of a message: how a pod that was created with the target crashes, or "".
-    `names_log` is for a pod that stays, because its log ends with it."""
+    """Returns the end of a message: how a pod that was created with the target crashes, or "". With
+    `names_log`, the text also says how to read the pod's log. That helps only if the pod stays,
+    because its log is deleted with it."""
     for pod in wanted.pods:
         has_it = pod.boot_revision == target.revision or pod.origin == target.image != ""
         problem = pod.start_problem if pod.keeps_crashing or pod.restarts else ""
@@ -135,7 +138,8 @@ def is_overdue(wanted: Wanted, rollout_states: RolloutStates, *, rollback: bool 
     """Returns whether progressDeadlineSeconds have passed without progress. A pause, an analysis,
     the window and a probation do not count, except in a rollback."""
     memory, spec = wanted.memory, wanted.spec
-    # Pods may have moved while no operator ran, and an edit of the spec may be the solution.
+    # Pods may have made progress while no operator ran, and an edit of the spec may be the
+    # solution.
     if (
         count_switched(rollout_states) != memory.updated_pods
         or wanted.generation != memory.accepted_generation
@@ -166,5 +170,5 @@ def _aborted_at_deadline(wanted: Wanted, rollout_states: RolloutStates) -> str:
         return "rolling update"
     aborts = wanted.spec.progress_deadline_abort and not (wanted.spec.paused or memory.paused)
     is_down = any(pod.is_down for pod in wanted.pods)  # no other limit ends a slow start
-    # Before the upgrade begins, the status has the progress of the one before.
+    # Before the upgrade begins, the status has the progress of the previous upgrade.
     return "upgrade" if memory.update_revision == target.revision and (aborts or is_down) else ""

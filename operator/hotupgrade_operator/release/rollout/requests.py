@@ -1,6 +1,6 @@
 """Phase 2 of a plan: carries out or refuses the request in the annotation hotupgrade.io/request.
 
-Each request is handled once: status.handledRequest keeps it, also where it was refused.
+Each request is handled once: status.handledRequest keeps it, even if it was refused.
 """
 
 from msgspec.structs import replace
@@ -75,7 +75,8 @@ def _carry_out(wanted: Wanted, request: Request) -> Wanted:
             return _abort(wanted)
         case Verb.RETRY:
             return _retry(wanted)
-        case Verb.RESTART:  # wanted/restart.py has begun it, because it changes the target
+        # Wanted/restart.py has begun the restart, because a restart changes the target.
+        case Verb.RESTART:
             if why := why_no_restart(wanted.seen, wanted.spec, wanted.memory):
                 raise RequestRefusedError(f"cannot restart: {why}")
             return wanted
@@ -101,8 +102,8 @@ def _resume(wanted: Wanted) -> Wanted:
 
 
 def _promote(wanted: Wanted, *, full: bool) -> Wanted:
-    """Goes past what the upgrade waits for: a metric, the current step, the first wave, or the
-    rollback window. full: past all steps. A version that its errors have halted goes on."""
+    """Skips what the upgrade waits for: a metric, the current step, the first wave, or the rollback
+    window. With `full`, it skips all steps. A version that was halted for its errors continues."""
     is_halted = wanted.is_rejected and wanted.memory.touched.revision == wanted.target.revision
     if is_halted and metric_results.is_rejected_for_errors(wanted.memory):
         waived = replace(wanted.memory.errors, phase=ErrorsPhase.WAIVED)
@@ -116,7 +117,7 @@ def _promote(wanted: Wanted, *, full: bool) -> Wanted:
     )
     if (step := wanted.step) is None:
         if memory.window_started_at or steps.in_own_window(wanted, wanted.target):
-            return wanted.with_memory(window_started_at=EPOCH)  # so it has ended
+            return wanted.with_memory(window_started_at=EPOCH)  # this ends the window
         if steps.first_wave_left(wanted):
             return wanted.with_memory(first_wave_at=EPOCH)
         if pausing:
@@ -127,7 +128,7 @@ def _promote(wanted: Wanted, *, full: bool) -> Wanted:
     if full:
         return steps.go_to_step(wanted, len(wanted.spec.strategy.steps))
     if pausing and pausing.isdisjoint(step.analysis.metrics if step.analysis else ()):
-        return wanted  # a metric beside the steps paused the upgrade: the step stays
+        return wanted  # a background metric paused the upgrade, so the step stays
     return steps.go_to_step(wanted, memory.current_step_index + 1)
 
 
@@ -140,7 +141,8 @@ def _abort(wanted: Wanted) -> Wanted:
 
 
 def _retry(wanted: Wanted) -> Wanted:
-    """The upgrade begins again, with its first step. Or the version stays on an ignored image."""
+    """Restarts the upgrade from its first step. If the status reports an ignored image instead, the
+    request confirms that the named version stays."""
     memory = wanted.memory
     if memory.programs.ignored and not wanted.is_rejected:
         return wanted.with_memory(programs=ImagePrograms(artifact=memory.programs.artifact))
@@ -182,7 +184,8 @@ def _undo_to(wanted: Wanted, name: str) -> Wanted:
             f"cannot undo: the pods run version {name} already, or are on their way"
         )
     rejected = revisions.last_rejected(memory) if wanted.is_rejected else None
-    if not wanted.is_rejected or (rejected and rejected.reason == Reason.UNDONE):  # it names one
+    # Its message names the target.
+    if not wanted.is_rejected or (rejected and rejected.reason == Reason.UNDONE):
         memory = _reject_for_undo(wanted, target).memory
     time, limit = format_time(wanted.now), wanted.spec.revision_history_limit
     return wanted.using_memory(revisions.record_stable(memory, target, time, limit))

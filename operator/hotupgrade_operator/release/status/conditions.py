@@ -55,7 +55,7 @@ from hotupgrade_operator.release.status.stall import stall
 from hotupgrade_operator.release.status.upgrade_records import open_record
 
 STALL_GRACE_SECONDS = 2  # less than an idle HotUpgrade waits for its second reconcile
-BLOCKING_CHECKS: dict[str, CauseId] = {  # those of running pods; the table names the others
+BLOCKING_CHECKS: dict[str, CauseId] = {  # of running pods; table.py has the others
     PreflightCheck.TWIN: CauseId.NO_IMAGE_CHANGE,
     PreflightCheck.MEMORY_HEADROOM: CauseId.MEMORY_LIMIT,
     PreflightCheck.CPU_HEADROOM: CauseId.CPU_LIMIT,
@@ -136,8 +136,9 @@ def _contents(outcome: Outcome, after: HotUpgradeStatus) -> dict[ConditionType, 
 
 def _is_stall_too_new(wanted: Wanted, plan: Plan, reason: str) -> bool:
     """Returns whether a stall is too new to be final. A missing object or label may come with the
-    next file of the same `kubectl apply`. And a pipeline prints the message only once, so that
-    should have the cause from the log, which is read once the status has the rejection."""
+    next file of the same `kubectl apply`. And a pipeline prints the message only once, so the
+    message should have the cause from the log, which is read only after the status has the
+    rejection."""
     log, last = wanted.seen.status.failure_log, wanted.seen.status.condition(ConditionType.STALLED)
     is_unread = plan.rejection is not None or bool(log.pod and not log.note)
     awaits_log = is_unread and wanted.spec.failure_log_lines > 0
@@ -291,7 +292,8 @@ def _fallback(plan: Plan) -> ConditionContent:
 
 
 def _available(wanted: Wanted, after: HotUpgradeStatus) -> ConditionContent:
-    """The operator sees only pods with the label. While a rollout adds that, the others serve."""
+    """The operator sees only pods with the label. While a rollout adds the label, the pods without
+    it serve."""
     if after.ready_pods:
         return true(Reason.PODS_READY)
     workload = wanted.seen.workload

@@ -141,7 +141,7 @@ def _with_stable_name(wanted: Wanted, status: HotUpgradeStatus) -> HotUpgradeSta
     # All pods may have got a broken image at once.
     if known.image and known.version and not (status.ready_pods and status.image_version):
         name = known.version
-    # A pipeline may wait for stableVersion, whether the image comes hot or with new pods.
+    # A pipeline may wait for stableVersion, whether the image is delivered hot or by new pods.
     version = known.version if wanted.follows_workload else ""
     return replace(status, stable_name=name, stable_version=version)
 
@@ -162,7 +162,8 @@ def is_duplicate(seen: Observation) -> bool:
 
 
 def duplicate_status(seen: Observation, now: datetime) -> HotUpgradeStatus:
-    """It keeps its versions and its history, because the label may name it again."""
+    """Returns the status of a HotUpgrade whose workload belongs to another one. The versions and
+    the history are kept, because the label may name this HotUpgrade again."""
     ref, workload, reason = seen.spec.workload_ref, seen.workload, Reason.OTHER_HOT_UPGRADE
     text = (
         f"{ref.kind} {ref.name} belongs to the HotUpgrade {workload.hot_upgrade}, so this one does "

@@ -1,4 +1,4 @@
-"""Decides the Events for a change of the status. What has not changed gets none."""
+"""Decides the Events for a change of the status. An unchanged status causes none."""
 
 from collections.abc import Callable, Iterator
 from dataclasses import replace
@@ -57,9 +57,8 @@ def events(seen: Observation, after: HotUpgradeStatus) -> list[Event]:
     finished = ConditionType.FINISHED
     for condition in after.conditions:
         is_new = old.get(condition.type) != (condition.status, condition.reason)
-        if (
-            condition.reason in MISSING_OBJECT_REASONS
-        ):  # not for an object that the same apply brings next
+        # A missing object gets no Event yet, because the same apply may create it next.
+        if condition.reason in MISSING_OBJECT_REASONS:
             is_new = after.is_true(finished) and old.get(finished) != ("True", condition.reason)
         if not is_new:
             continue
@@ -79,7 +78,8 @@ def _last_result(status: HotUpgradeStatus) -> list[tuple[int, str]]:
 
 
 def _end_of_rollback(before: HotUpgradeStatus, after: HotUpgradeStatus) -> Iterator[Event]:
-    """The reason of Ready stays meanwhile, so its Event names the pods of the rollback's start."""
+    """Reports the end of a rollback. The reason of Ready does not change during a rollback, so the
+    Event for Ready shows only the pods at its start."""
     had_ended = before.phase == Phase.ABORTED and not before.is_true(ConditionType.HALTED)
     has_ended = after.phase == Phase.ABORTED and not after.is_true(ConditionType.HALTED)
     if has_ended and not (had_ended and before.stable_revision == after.stable_revision):

@@ -20,7 +20,7 @@ NO_READING = (
 
 
 def lines(spec: HotUpgradeSpec | WrittenSpec, status: HotUpgradeStatus) -> list[str]:
-    """Ready's message ends with these. The version that the pods had first has none."""
+    """Returns the lines with which the message of Ready ends. The pods' first version has none."""
     return [
         each
         for each in (_superseded_text(status.upgrades), _errors_evidence(spec, status)[0])
@@ -47,7 +47,7 @@ def _superseded_text(records: Sequence[UpgradeRecord]) -> str:
 def _errors_evidence(
     spec: HotUpgradeSpec | WrittenSpec, status: HotUpgradeStatus
 ) -> tuple[str, bool]:
-    """Also returns whether the text is a warning."""
+    """Returns what was observed about the errors, and whether that text is a warning."""
     last = status.upgrades[-1] if status.upgrades else None
     if last is None or last.result != Result.STABLE or not last.started_at:
         return "", False
@@ -72,7 +72,7 @@ def _is_about(errors: ErrorsStatus, record: UpgradeRecord) -> bool:
 
 
 def _version(record: UpgradeRecord) -> tuple[str, str]:
-    """A followed image is the same whether it has come hot or with new pods."""
+    """A followed image is the same whether it was delivered hot or by new pods."""
     return record.name, record.image or record.revision
 
 

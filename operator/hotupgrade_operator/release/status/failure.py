@@ -1,7 +1,7 @@
 """Describes a failure for the user: what has happened, what serves now, and what to run next.
 
-The conditions begin with the first of these, and the plugin prints all three. So everything here
-follows from the status alone.
+The conditions begin with the first of these three parts, and the plugin prints all of them. So
+everything here follows from the status alone.
 """
 
 import shlex
@@ -86,8 +86,8 @@ def is_restart(revision: str, status: HotUpgradeStatus) -> bool:
 
 
 def before_undo(status: HotUpgradeStatus) -> StableVersion | None:
-    """Returns the version that an undo under way leaves, if another undo can return to it. The
-    spec's own version returns with `retry` instead."""
+    """Returns the version that an unfinished undo is replacing, if another undo can return to it.
+    For the spec's own version, the user needs `retry` instead."""
     undo, before = open_record(status.upgrades), stable_record(status.upgrades)
     if not (undo and before) or undo.revision != status.stable_revision:
         return None
@@ -133,7 +133,7 @@ def cause(rejected: HistoryEntry, status: HotUpgradeStatus) -> str:
 
 
 def despite_errors(key: ObjectKey, status: HotUpgradeStatus) -> str:
-    """Returns the words that begin the advice in a halt, if `promote` would end that."""
+    """Returns the words that begin the advice in a halt, if `promote` would end the halt."""
     if not is_rejected_for_errors(status):
         return ""
     return f"if the errors are acceptable, `{command('promote', key)}` goes on; otherwise "

@@ -1,6 +1,7 @@
 """Says in status.delivery why the next release would not go hot, and the one change that helps.
 
-It changes only if a pod or the manifests do: each change is a write, and people watch it.
+The forecast changes only if a pod or the manifests change, because each change is a write, and
+people watch the field.
 """
 
 from hotupgrade_api.resource_status import PreflightFinding, PreflightLevel
@@ -17,7 +18,7 @@ from hotupgrade_operator.release.pods.room import may_resize
 
 NEW_PODS = "replace the pods once: kubectl rollout restart"
 OLD_POD_CAUSES = (CauseId.NO_LAUNCHER, CauseId.OUTDATED_POD, CauseId.NO_IMAGE_CHANGE)
-NEXT_DIGEST = "sha256:"  # stands for that of an image which no pod has had
+NEXT_DIGEST = "sha256:"  # stands for the digest of an image that no pod has had
 # For the causes whose findings have no remedy of their own.
 REMEDIES: dict[str, str] = {
     CauseId.MEMORY_LIMIT: MORE_MEMORY,
@@ -68,8 +69,8 @@ def remedy(wanted: Wanted, found: Finding) -> str:
 
 
 def with_steady_memory(wanted: Wanted, findings: list[PreflightFinding]) -> list[PreflightFinding]:
-    """An app's memory goes up and down. So what was found about it stays, until it gets worse, or
-    the pod that showed it has clearly more room."""
+    """An app's memory goes up and down. So a finding about memory stays until it gets worse, or
+    until the pod that showed it has clearly more room."""
     check, before = PreflightCheck.MEMORY_HEADROOM, wanted.seen.status
     is_same_spec = before.observed_generation == wanted.seen.generation
     old, new = ([e for e in found if e.check == check] for found in (before.preflight, findings))

@@ -79,7 +79,8 @@ def problem_of(pod: AssessedPod, where: RolloutState) -> str:
 
 
 def _has_crashed(pod: AssessedPod, where: RolloutState) -> bool:
-    """A launcher ends with its app. That it does not respond is then not the cause."""
+    """Returns whether the pod's app has crashed. A launcher exits with its app, so the missing
+    response is then only a symptom."""
     has_run = pod.runs and bool(pod.start_problem) and not pod.lacks_image
     return where is RolloutState.UNREACHABLE and has_run and pod.keeps_crashing
 

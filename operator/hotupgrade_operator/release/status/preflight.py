@@ -1,7 +1,7 @@
 """Reports what could block a hot upgrade, or make it fail, before one starts.
 
-These checks only report. What does keep an upgrade from starting is decided in delivery/checks and
-features/network_policies.
+These checks only report. delivery/checks and features/network_policies decide what keeps an upgrade
+from starting.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -33,7 +33,7 @@ from hotupgrade_operator.release.status.forecast import with_steady_memory
 PASSED, WARN, BLOCK = PreflightLevel.PASSED, PreflightLevel.WARN, PreflightLevel.BLOCK
 MOST_SERIOUS_FIRST = [level.value for level in reversed(PreflightLevel)]
 MAX_FINDINGS = 20
-# What a check says if it has found nothing. The others then say nothing.
+# The message of a check that has found nothing. Checks that are not listed report nothing then.
 PASSED_FOR_TEMPLATE = {
     PreflightCheck.PROBES: "every probe can ask the new process",
     PreflightCheck.PRE_STOP_HOOKS: "no preStop hook depends on a process",
@@ -182,7 +182,7 @@ def _checks_of_pods(wanted: Wanted, plan: Plan) -> Iterator[tuple[PreflightCheck
     if not spec.health.kind:
         yield PreflightCheck.DARK_PROBE, _warnings(injected, lambda pod: pod.probe_note)
     yield PreflightCheck.LIVENESS_PROBE, _warnings(injected, lambda pod: pod.liveness_note)
-    # It never passes: older pods have no such note.
+    # This check never reports that it has passed, because older pods have no such note.
     yield PreflightCheck.STARTUP_PROBE, _warnings(injected, lambda pod: pod.startup_note)
     answers = ((pod, pod_checks.old_version_may_answer(handoff, pod)) for pod in pods)
     yield PreflightCheck.OWN_SERVERS, ((pod, *answer) for pod, answer in answers if answer)

@@ -88,9 +88,8 @@ def _main_fact(outcome: Outcome, after: HotUpgradeStatus) -> ConditionContent:
         )
         return false(Reason.ROLLING_OUT, text + ("" if plan.in_steps else _ungated_text(wanted)))
     if (stalled := stall.stall(wanted, plan)) is not None:
-        kept = (
-            "" if stalled.reason == Reason.PODS_NOT_REPLACED else _why_kept_text(wanted)
-        )  # it says why
+        # The message of PodsNotReplaced already says why the pods are kept.
+        kept = "" if stalled.reason == Reason.PODS_NOT_REPLACED else _why_kept_text(wanted)
         return false(stalled.reason, f"{stalled.message}{kept}; {progress}")
     if failed := _creation_failed(wanted, progress) or _not_stored(wanted, plan, progress):
         return failed
@@ -106,7 +105,7 @@ def rejected_entry(wanted: Wanted, after: HotUpgradeStatus) -> HistoryEntry | No
     known = last_rejected(after) if after.rejected_generation == wanted.generation else None
     if known is None or wanted.is_accepted:
         return known
-    # A pipeline that waits for the next image must not fail because of the one before.
+    # A pipeline that waits for the next image must not fail because of the previous image.
     is_named = wanted.is_pulling and wanted.seen.generation != wanted.generation
     return None if is_named or wanted.followed_image not in ("", known.image) else known
 
@@ -169,7 +168,8 @@ def _when_complete(outcome: Outcome, after: HotUpgradeStatus, progress: str) -> 
 
 
 def _rolling_out(wanted: Wanted, plan: Plan) -> ConditionContent:
-    """A failed pull does not stall it: the node tries again, as it does without hotupgrade."""
+    """Describes the workload's own rollout. A failed pull does not stall it: the node tries again,
+    as it does without hotupgrade."""
     image = wanted.app.image
     failing = (pod for pod in wanted.active_pods if pod.lacks_image and pod.origin == image)
     if pod := next(failing, None):
@@ -277,7 +277,7 @@ def _configuration_stays(wanted: Wanted, after: HotUpgradeStatus) -> str:
 
 
 def _delivery_text(wanted: Wanted, plan: Plan) -> str:
-    """Says how the followed image came to the pods."""
+    """Says how the followed image was delivered to the pods."""
     image = wanted.image
     if wanted.follows_workload and image.refused:
         return f"; {image.ref} could not come hot: {image.refused}"
@@ -302,7 +302,7 @@ def _gap_text(wanted: Wanted, after: HotUpgradeStatus) -> str:
 
 
 def _in_progress(outcome: Outcome, after: HotUpgradeStatus, progress: str) -> ConditionContent:
-    """Says what a hot upgrade waits for that can still complete."""
+    """Says what a hot upgrade waits for, if it can still complete."""
     wanted, plan = outcome.wanted, outcome.plan
     if plan.waits_for_rollout:
         what = "another image" if wanted.rolls_out_image else "its pod template"
@@ -325,7 +325,7 @@ def _in_progress(outcome: Outcome, after: HotUpgradeStatus, progress: str) -> Co
         return false(plan.network.reason, f"{progress}; {plan.network.message}")
     if not plan.rollout_states:
         return _no_pods(wanted)
-    # The last pod of a rolling update may wait for its agent. That is no hot upgrade.
+    # The last pod of a rolling update may wait for its agent. That is not a hot upgrade.
     if after.awaits_last_pod and not wanted.release.holds_rollout:
         return false(Reason.WORKLOAD_ROLLING, f"{progress}; {ROLLOUT_CONTINUES}")
     return false(Reason.UPGRADING, with_cause(wanted, progress))

@@ -21,11 +21,11 @@ from hotupgrade_operator.release.status.failure import command, ready_reason
 
 def stall(wanted: Wanted, plan: Plan) -> ConditionContent | None:
     """Returns why the upgrade cannot complete unless somebody changes the spec or the pods: no
-    rolling update replaces the pods that are left. None if it can. A lack of memory does not count,
-    because it may end at any time."""
+    rolling update replaces the pods that are left. Returns None if the upgrade can complete. A lack
+    of memory does not count, because it may end at any time."""
     if completion.lacks_label(wanted):
         return false(Reason.NO_PODS)  # `ready_condition` lists all that is missing
-    if wanted.is_pulling:  # the plan is still that of the version before
+    if wanted.is_pulling:  # the plan is still for the previous version
         return None
     if count := completion.count_left_behind(wanted):
         why = wanted.seen.workload.unrollable

@@ -43,7 +43,8 @@ def duration_seconds(record: UpgradeRecord) -> int | None:
 
 
 def duration_text(record: UpgradeRecord) -> str:
-    """Writes the duration as Go does, such as 2m5s. It is empty if that is not known."""
+    """Writes the duration as Go does, such as 2m5s. The result is empty if the duration is not
+    known."""
     if (seconds := duration_seconds(record)) is None:
         return ""
     hours, minutes = seconds // 3600, seconds // 60 % 60

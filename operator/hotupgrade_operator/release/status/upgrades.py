@@ -165,7 +165,8 @@ class _Change:
             last = replace(last, steps_ended_at=[*known, *[self._time] * done][:done])
         if plan.goal is Goal.ROLL_BACK and revision == plan.target.revision:
             why = plain(_why_undo_fails(wanted, plan))[: why_rolled.MAX_MESSAGE_CHARACTERS]
-            last = replace(last, failure=why or last.failure)  # it stays during the next try
+            # The failure stays during the next try.
+            last = replace(last, failure=why or last.failure)
         still_rolls = after.awaits_last_pod and last.method == Method.ROLLED
         if self._outcome.has_wanted_version and not still_rolls:
             measured = [] if after.going_back else after.analysis
@@ -201,7 +202,8 @@ class _Change:
             return Kind.RESTART.value
         if self._is_retry or (last.result == Result.REJECTED and _is_same(last, new)):
             return Kind.RETRY.value
-        # Going forward again after an undo is no undo, although that version was stable too.
+        # An upgrade that reverses an undo does not count as an undo, although its version was
+        # stable too.
         stable = (each for each in records if each.result == Result.STABLE)
         first = next(
             (each for each in stable if _is_same(each, new) or _is_same(each, known)), None
@@ -230,7 +232,8 @@ class _Change:
             return [*records[:-1], replace(ended, result=Result.REJECTED.value)]
         is_new = last.revision != (stable_record(records) or NO_RECORD).revision
         is_stable = last.revision == self._after.stable_revision != IMAGE_REVISION
-        # No pod has the version before it, so a rollback of the next one returns to it.
+        # No pod has the previous version any longer, so a rollback of the next version returns to
+        # this one.
         has_rolled = before.awaits_last_pod and before.ready_pods and before.phase == Phase.STABLE
         if has_rolled or (is_stable and is_new and before.phase != Phase.ROLLING_BACK):
             return [*records[:-1], replace(ended, result=Result.STABLE.value)]
@@ -250,7 +253,8 @@ def _why_undo_fails(wanted: Wanted, plan: Plan) -> str:
 
 
 def _with_image(wanted: Wanted, after: HotUpgradeStatus) -> Records:
-    """It is no upgrade if the HotUpgrade begins to follow the image that the pods have."""
+    """Adds the image to the stable record if the HotUpgrade begins to follow the image that the
+    pods already have. That is not an upgrade."""
     known = stable_record(after.upgrades)
     if not wanted.follows_workload or known is None or known.image:
         return after.upgrades
@@ -288,8 +292,8 @@ def _writer(wanted: Wanted, plan: Plan, new: UpgradeRecord, last: UpgradeRecord)
 
 
 def _is_same(record: UpgradeRecord, version: UpgradeRecord) -> bool:
-    """A followed image is the same version whether it comes hot or with new pods. Each
-    restart is an upgrade of its own."""
+    """A followed image is the same version whether it is delivered hot or by new pods. Each restart
+    is an upgrade of its own."""
     if not version.image:
         return record.revision == version.revision
     is_restart = restart_of(record.revision) != restart_of(version.revision)

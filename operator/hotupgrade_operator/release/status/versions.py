@@ -1,7 +1,7 @@
 """Reports which versions get traffic, by what the pods run.
 
-The stable version does not tell: an undo makes its target stable before any pod has it, and in a
-halt no pod goes back to it.
+The stable version does not show that: an undo makes its target stable before any pod has it, and in
+a halt no pod goes back to it.
 """
 
 from collections import Counter, defaultdict
@@ -25,7 +25,7 @@ type Program = tuple[str, str]  # a revision, and the first image of its pod
 
 
 def serves(pod: AssessedPod, plan: Plan) -> bool:
-    """A halted pod stays ready while its clients wait, also if it no longer responds."""
+    """A halted pod stays ready while its clients wait, even if it no longer responds."""
     is_unresponsive = plan.goal is Goal.HALT and pod.health is PodHealth.UNRESPONSIVE
     return pod.serves and not (is_unresponsive and pod.committed_revision != plan.target.revision)
 
@@ -38,7 +38,7 @@ def serving_versions(wanted: Wanted, plan: Plan) -> list[ServingVersion]:
             if percent and weight:
                 shares[revision, pod.origin] += percent * weight
                 pods[revision, pod.origin] += 1
-    # A followed image is the same version whether it came hot or with a new pod.
+    # A followed image is the same version whether it was delivered hot or by a new pod.
     by_version = defaultdict[tuple[str, int], list[Program]](list)
     for program in sorted(shares):
         by_version[_name(wanted, *program), restart_of(program[0])].append(program)

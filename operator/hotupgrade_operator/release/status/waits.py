@@ -19,7 +19,7 @@ from hotupgrade_operator.release.rollout.pace.step_share import AFTER_SWITCH
 from hotupgrade_operator.release.rollout.pace.steps import first_wave_left
 from hotupgrade_operator.release.rollout.plan import Plan
 
-ROUND_SECONDS = 10  # each other value is one more write of the status
+ROUND_SECONDS = 10  # each new value costs one more write of the status
 
 
 def with_wait(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> HotUpgradeStatus:
@@ -70,7 +70,8 @@ def with_cause(wanted: Wanted, message: str) -> str:
 
 
 def _causes(wanted: Wanted) -> Iterator[str]:
-    """No pod's own state shows these. The causes that can last longest come first."""
+    """Yields causes of a wait that no pod's own state shows. Those that can last longest come
+    first."""
     seen, live = wanted.seen, wanted.live_pods
     for name in sorted(DataVersions(wanted).pods_blocked_from_fix(wanted.target)):
         yield f"{name} crashes with an earlier version: delete it, so that it gets this one"

@@ -42,7 +42,7 @@ def with_rollout(wanted: Wanted, plan: Plan, record: UpgradeRecord) -> UpgradeRe
     if fallback and (fallback.state in BEGUN or boots_target):
         why = _with_network(plan, Cause(fallback.cause_id, fallback.message))
         return _mark_rolled(record, fallback.reason, why)
-    # A restart is hot. So is the way back to the pods' own program, if the spec had an artifact.
+    # A restart is hot. So is a return to the pods' own program, if the spec had an artifact.
     before = stable_record(wanted.seen.status.upgrades)
     is_hot = restart_of(plan.target.revision) or (before is not None and not before.image)
     if wanted.release is Release.LEFT_TO_WORKLOAD and (wanted.seen.workload.rolling or not is_hot):
@@ -68,14 +68,15 @@ def _why_left_to_workload(wanted: Wanted, record: UpgradeRecord) -> Cause:
         return NO_PODS
     if workload.unrollable:
         return Cause(CauseId.ROLLOUT_PAUSED, f"the rollout was not held: {workload.unrollable}")
-    if record.author.user:  # only a hold names one
+    if record.author.user:  # only a hold records the user
         return HOLD_REMOVED
     is_new = record_by_number(before, record.number) is None
     return UNDER_WAY if is_new and before.awaits_last_pod else NOT_HELD
 
 
 def with_obstacle(wanted: Wanted, plan: Plan, record: UpgradeRecord) -> UpgradeRecord:
-    """It is recorded before the hold ends. The method follows when the rollout has begun."""
+    """Records the obstacle before the hold ends. The method is recorded when the rollout has
+    begun."""
     found = wanted.resolution
     obstacle = found.obstacle if isinstance(found, PullingForRollout) else NO_CAUSE
     if why := obstacle or Cause(CauseId.LABEL_IN_USE, wanted.seen.edit.used_label):
@@ -155,8 +156,8 @@ def _deleted_pod(plan: Plan) -> str:
 
 
 def _replaced_pod(wanted: Wanted, plan: Plan, record: UpgradeRecord) -> Cause:
-    """Returns which pod has not stayed during this upgrade, without a rolling update; empty if all
-    have. Somebody else may have deleted it."""
+    """Returns which pod was replaced during this upgrade without a rolling update; empty if none
+    was. Somebody other than the operator may have deleted the pod."""
     if (steps := plan.fallback) and plan.in_steps:
         is_begun = any(isinstance(each, ReplacePods) for each in plan.actions)
         return Cause(steps.cause_id or CauseId.POD_REPLACED, steps.message if is_begun else "")
@@ -171,7 +172,7 @@ def _replaced_pod(wanted: Wanted, plan: Plan, record: UpgradeRecord) -> Cause:
 
 def _created_meanwhile(wanted: Wanted, record: UpgradeRecord) -> str:
     """Names a pod that got the followed image by its creation. A release that goes on after a halt
-    gets a new record, and its pods may have been replaced during the one before."""
+    gets a new record, and its pods may have been replaced during the previous record."""
     present = wanted.active_pods if record.image else []
     if present and all(is_before(record.started_at, pod.created) for pod in present):
         return present[0].name

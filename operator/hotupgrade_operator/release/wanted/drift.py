@@ -1,7 +1,8 @@
-"""Finds pods that an older spec has injected. A hot upgrade there would ignore the present one.
+"""Finds pods that an older spec has injected. A hot upgrade of such a pod would ignore the present
+spec.
 
 Some fields of the spec only take effect when a launcher starts. The specs are compared, not the
-launchers' options: a release with other defaults is no reason to replace a pod.
+launchers' options: a release of hotupgrade with other defaults is no reason to replace a pod.
 """
 
 from collections.abc import Iterator
@@ -38,7 +39,7 @@ def launcher_settings(handoff: Handoff) -> Handoff:
 
 
 def missing_launcher(record: InjectionRecord, spec: HotUpgradeSpec) -> str:
-    """Says why the app's container has no launcher, if that of a new pod would have one."""
+    """Says why the app's container has no launcher, if a new pod would get one."""
     if record.suspended:
         return f"it was created while injection was suspended {RESTART}"
     other_container = spec.container not in ("", record.container)
@@ -58,7 +59,8 @@ def missing_launcher(record: InjectionRecord, spec: HotUpgradeSpec) -> str:
 
 @dataclass(frozen=True)
 class Drift:
-    """What the spec has changed since a pod was injected. Pods with the same record share it."""
+    """What the spec has changed since a pod was injected. Pods with the same record share one
+    instance."""
 
     missing: str  # see `missing_launcher`
     for_handover: str  # why a hand-over would not be as the spec says

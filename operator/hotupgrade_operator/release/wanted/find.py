@@ -1,6 +1,6 @@
 """Observation -> Wanted: classifies the release, and chooses its delivery.
 
-Each happens once, here, so that no two parts of a plan can disagree about them.
+Both decisions are made once, here, so that no two parts of a plan can disagree about them.
 """
 
 from dataclasses import replace
@@ -65,8 +65,8 @@ def _find(seen: Observation, now: datetime, unchecked: Resolution | None = None)
         followed = image.followed_image(seen)
         named = spec_with_ref(named, followed)
     release = _classify(seen, follows=scope is not None, is_delivered_hot=bool(followed))
-    # 2. The image's digest, command and stop signal. The spec is not accepted without them.
-    # Nor is it with a known digest from a source that nobody has fetched.
+    # 2. The image's digest, command and stop signal. The spec is not accepted without them. Nor is
+    # it accepted while it names a known digest at a source that no pod has fetched from.
     unverified = find_unverified_sources(seen, None if invalid else named, now)
     found = (
         invalid or unchecked or unverified.resolution or image.resolve(seen, release, named, scope)
@@ -177,7 +177,8 @@ def _spec_and_image_in_force(
 
 
 def _without_image_command(spec: HotUpgradeSpec, images: ImageView) -> HotUpgradeSpec:
-    """Drops a command that only repeats an image's: a pod with another one is not outdated."""
+    """Drops a command that only repeats an image's: a pod with another command is then not
+    outdated."""
     is_chosen = images.own_command(spec) == spec.command
     return spec if is_chosen else msgspec.structs.replace(spec, command=[])
 
@@ -187,8 +188,8 @@ def _rolls_out_image(seen: Observation, *, is_left: bool) -> bool:
     image is left to the workload."""
     images = set(filter(seen.workload.lacks_image, {pod.base_image for pod in seen.pods} - {""}))
     old = [pod.agent for pod in seen.pods if pod.agent and pod.agent.base.image in images]
-    # With a partition or OnDelete, a user replaces the pods. Until then they keep what came hot:
-    # the program of their own image is an older version.
+    # With a partition or OnDelete, a user replaces the pods. Until then the pods keep the version
+    # that was delivered hot: the program of their own image is an older version.
     stays_hot = is_left and any(program_of(agent.revision) != IMAGE_REVISION for agent in old)
     return bool(old) and (seen.workload.rolling or stays_hot)
 

@@ -1,8 +1,8 @@
 """Decides which image the spec asks for, and finds its digest.
 
 An artifact without a ref follows the image of the workload. While the webhook holds a rollout, the
-template's image is the artifact, and its way of delivery resolves it. Afterwards new pods have that
-image themselves.
+template's image is the artifact, and the module for its way of delivery resolves the digest.
+Afterwards new pods have that image themselves.
 
 An image that the spec names is pulled by one pod, which checks that the path is in it. The digest
 is written to the status, so that every pod gets the same one.
@@ -79,7 +79,7 @@ def why_not_followed(
 
 
 def followed_image(seen: Observation) -> str:
-    """Returns the template's image if the rollout is held for it, or if it has come hot."""
+    """Returns the template's image if the rollout is held for it, or if it was delivered hot."""
     image, hold = seen.workload.app(seen.spec.container).image, seen.workload.hold
     only_restarts = hold.has_good_image and hold.record and hold.record.good_settings
     # Pods that a partition or OnDelete leaves behind must not follow the others.
@@ -95,7 +95,8 @@ def followed_image(seen: Observation) -> str:
 def resolve(
     seen: Observation, release: Release, spec: HotUpgradeSpec, scope: OciScope | None
 ) -> Resolution:
-    """Finds the digest of the image that `spec` names. `scope` is None unless that is followed."""
+    """Finds the digest of the image that `spec` names. `scope` is None unless the image is
+    followed."""
     source = image_source(spec.artifact)
     if source is None:
         return Resolved(_rolled_out_image(seen, release, spec, scope)) if scope else Resolved()
@@ -112,8 +113,8 @@ def resolve(
 
 
 def resolve_after_inspection(seen: Observation, facts: ImageFacts, found: Resolved) -> Resolution:
-    """The image of a held rollout waits until its command is known, also for a rolling update. Its
-    stop signal is needed only before the hold ends."""
+    """The image of a held rollout waits until its command is known, even if a rolling update will
+    deliver it. The image's stop signal is needed only before the hold ends."""
     if _is_rejected(seen, facts.spec):
         return found
     ref = found.image.ref
@@ -132,9 +133,9 @@ def _with_obstacle(found: Resolved, why: Cause) -> Resolved:
 def _rolled_out_image(
     seen: Observation, release: Release, spec: HotUpgradeSpec, scope: OciScope
 ) -> ResolvedImage:
-    """Returns the template's image with the cause for which it did not go hot, also if the webhook
-    did not hold its rollout. Any other image is forgotten, so that its tag is resolved again
-    later."""
+    """Returns the template's image with the cause that prevented its hot upgrade, even if the
+    webhook did not hold its rollout. Any other image is forgotten, so that its tag is resolved
+    again later."""
     known, stable_images, workload = seen.memory.image, seen.memory.stable_images, seen.workload
     if known.refused and any(each.image == known.ref for each in workload.containers):
         return known
@@ -178,7 +179,8 @@ def _resolve_followed(
 
 def _stable_image_without_launcher(seen: Observation, ref: str) -> ResolvedImage | None:
     """After an undo while no operator answered, all pods may have the stable image and no launcher.
-    None of them can resolve it again, so it gets the result from when it became stable."""
+    No pod can then resolve the image again, so this returns the result that was stored when the
+    image became stable."""
     target = stable(seen.memory)
     source = image_source(target.artifact)
     if not seen.pods or any(pod.injected for pod in seen.pods):
@@ -190,12 +192,13 @@ def _stable_image_without_launcher(seen: Observation, ref: str) -> ResolvedImage
         image=source.ref,
         path=source.path,
         replaces=target.artifact.replaces,
-        compared=[image_digest(source.ref)] if source.path else [],  # only with itself
+        compared=[image_digest(source.ref)] if source.path else [],  # compared only with itself
     )
 
 
 def _left_to_workload(seen: Observation, source: OciSource, obstacle: Cause = NO_CAUSE) -> Pulling:
-    """The image gets no revision, so nothing rolls it back: it may change the data."""
+    """Leaves the image to the workload's own rollout. The image may change the data, so it gets no
+    revision, and nothing rolls it back."""
     waits = pulling(seen, f"{source.ref} and reports its command")
     return PullingForRollout(waits.message, obstacle=obstacle)
 
@@ -217,7 +220,7 @@ def _resolve_named(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -
     if why := forbidden_container(seen.pods):
         if NO_PERMISSION in why:
             why += "; install the chart with images.enabled: true"
-        elif image_digest(ref):  # which the init container of a new pod needs
+        elif image_digest(ref):  # the init container of a new pod needs the digest
             obstacle = Cause(CauseId.NO_COPY, f"{MAY_NOT_UPGRADE}: {why}")
             with_path = msgspec.structs.replace(source, path=path)
             return rolling.resolve(seen, spec, with_path, obstacle)
@@ -235,8 +238,8 @@ def _resolve_named(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -
 
 
 def resolve_without_launcher(wanted: Wanted) -> Resolution | None:
-    """The launcher's file checks a named image, so that needs a new pod if none has a launcher.
-    Returns None if the resolution stays as it is."""
+    """A named image is checked by the launcher's executable, so a new pod is needed if no pod has a
+    launcher. Returns None if the resolution stays as it is."""
     found = wanted.resolution
     check = found.check if isinstance(found, Pulling) and not wanted.follows_workload else None
     if check is None:

@@ -39,7 +39,7 @@ from hotupgrade_operator.release.model.wanted import Wanted
 
 PAUSES_SECONDS = (30.0, 60.0, 120.0, 300.0)  # between trials that fail
 TRIAL_POLL_SECONDS = 0.5  # no watch reports that pod
-CONFIRM_SECONDS = 3.0  # until a problem is looked at again
+CONFIRM_SECONDS = 3.0  # until a problem is checked again
 MAX_CHARACTERS = 600
 MAX_FIELDS = 3  # in a message
 # The beginning of status.injection.refused.
@@ -55,7 +55,7 @@ def next_injection(seen: Observation, now: datetime) -> InjectionStatus:
 
 
 def why_autoscaler_misreads(seen: Observation) -> str:
-    """Says why the injection would mislead an autoscaler. The result is empty once a pod may have a
+    """Says why an autoscaler would misread injected pods. The result is empty once a pod may have a
     named version, because a pod without the injection would run another version."""
     if not seen.misread:
         return ""
@@ -90,7 +90,8 @@ def _after_checks(seen: Observation, now: datetime) -> InjectionStatus:
 
 
 def trial_actions(wanted: Wanted) -> list[TryAgentImage | DeleteShortLivedPod]:
-    """A trial has a pod for as long as the status names that trial."""
+    """Creates and deletes the pods of trials. Such a pod exists for as long as the status names its
+    trial."""
     seen, view, memory = wanted.seen, wanted.seen.injection, wanted.memory.injection
     if seen.leftover_trial_pods:
         return [DeleteShortLivedPod(name) for name in seen.leftover_trial_pods]
@@ -112,7 +113,7 @@ def stuck_pod_deletions(wanted: Wanted) -> list[DeleteStuckPod]:
 
 def next_check_seconds(wanted: Wanted) -> float | None:
     """No watch reports the end of a trial, or a change of a policy or a quota. Returns the time
-    until a reconcile must look, or None if none has to."""
+    until a reconcile must check again, or None if no check is needed."""
     seen, memory = wanted.seen, wanted.memory.injection
     if seen.injection is None:
         return None
@@ -123,13 +124,14 @@ def next_check_seconds(wanted: Wanted) -> float | None:
 
 
 def stuck_pods(pods: Sequence[PodObservation], view: InjectionView | None) -> list[PodObservation]:
-    """These pods cannot start because of the injection. A StatefulSet would never replace them."""
+    """Returns the pods that cannot start because of the injection. A StatefulSet would never
+    replace them."""
     failing = (pod for pod in pods if pod.injection_problem and pod.is_live)
     return [pod for pod in failing if view and pod.uid in view.stuck]
 
 
 def lacks_pods(seen: Observation) -> bool:
-    """Returns whether the workload's controller may be failing to create one."""
+    """Returns whether the workload's controller may be failing to create a pod."""
     workload = seen.workload
     is_short = len(seen.pods) < (workload.replicas or 0) or workload.rolling
     return seen.is_labelled and (is_short or bool(workload.creation_failure))
@@ -146,9 +148,9 @@ def why_refused(
     problem counts only if it would be smaller without the injection. `shortage` explains
     `replaced`.
 
-    An earlier verdict stays while the dry runs cannot tell. The plain pod that a suspension has
-    allowed may fill the quota that refuses them. If that ended the suspension, the pod would be
-    replaced, and its successor refused again.
+    An earlier verdict stays while the dry runs cannot tell. A plain pod that was created during the
+    suspension may fill the quota, which then refuses the dry runs. If that ended the suspension,
+    the pod would be replaced, and its successor refused again.
     """
     before, quotas = seen.memory.injection.refused, with_refusing_quota(quotas, injected)
     if injected.admitted is None and not any(each.has_refused(injected) for each in quotas):
@@ -184,7 +186,8 @@ def _refusal_without_quota(seen: Observation, injected: DryRun, without: DryRun)
 
 
 def _needed_pods(seen: Observation) -> int:
-    """A rolling update needs one more if none may be unavailable. A hot upgrade does not."""
+    """Returns how many pods must fit into the quota. A rolling update needs one extra pod if no pod
+    may be unavailable. A hot upgrade needs none."""
     workload = seen.workload
     replicas = len(seen.pods) if workload.replicas is None else workload.replicas
     rules = RolloutRules.of(seen.spec.workload_ref.kind, workload.spec, replicas)
@@ -199,7 +202,7 @@ def _is_trial_due(
     if memory.cannot_start:
         pause = PAUSES_SECONDS[min(memory.failures, len(PAUSES_SECONDS)) - 1]
         return is_new or seconds_since(memory.tried_at, now) >= pause
-    # Otherwise the workload's own pods show it.
+    # In the other cases, the workload's own pods show whether the agent starts.
     has_missed = bool(seen.pods) and not any(pod.injected for pod in seen.pods)
     return is_new and (has_missed or not seen.is_labelled)
 

@@ -1,7 +1,7 @@
 """Decides which pods inspect images, and which of their results the status keeps.
 
 The API does not tell an image's command or stop signal. Without them, a launcher would start or
-stop the app in another way than the kubelet does.
+stop the app differently from the kubelet.
 """
 
 import hashlib
@@ -32,7 +32,7 @@ USUAL_SECONDS = 5.0  # for a pod whose image needs no long pull
 def update_image_view(
     seen: Observation, facts: ImageFacts, image: ResolvedImage, now: datetime
 ) -> ImageView:
-    """Adds the new results to the stored ones, and finds the open questions and their pods."""
+    """Adds the new results to the stored ones, and finds the pending inspections and their pods."""
     if not facts.images.enabled:
         why = "" if seen.can_follow else image_process.suspected_stop_signal(facts)
         return replace(facts.images, unknown_stop_signal=why)
@@ -56,7 +56,7 @@ def _with_results(
     results: Iterable[ImageConfig],
     retry_key: str,
 ) -> ImageView:
-    """A failed inspection is tried again at another `retry_key`."""
+    """Adds the results to the view. A failed inspection is tried again when `retry_key` changes."""
     known = {(c.ref, c.digest): c for c in view.configs if c.tried_for in ("", retry_key)}
     for each in results:
         tried_for = retry_key if each.problem else ""
@@ -64,7 +64,7 @@ def _with_results(
         known[each.ref, each.digest] = msgspec.structs.replace(each, tried_for=tried_for)
     for key in ((each.ref, each.digest) for each in asked if each.digest):
         if key in known:
-            known[key] = known.pop(key)  # it moves to the end, where the newest is
+            known[key] = known.pop(key)  # moves the entry to the end, as the newest
     view = replace(view, configs=tuple(known.values()))
     used = [view.find(each.ref, each.digest) for each in asked]
     oldest = [each for each in view.configs if each not in used][:-MAX_UNUSED_RESULTS]
@@ -123,7 +123,7 @@ def _inspection_outcome(
     group: Sequence[InspectionPod], now: datetime, is_urgent: bool
 ) -> ImageConfig | Program | None:
     """The second pod names the node of the first, which may be full by then. If that node rejects
-    it, the pod is created once more, and the scheduler places it."""
+    the second pod, that pod is created once more, and the scheduler places it."""
     first, *others = group
     if len(others) == 1 and others[0].is_rejected:
         program = outcome(first, now)

@@ -43,7 +43,7 @@ from hotupgrade_operator.release.wanted.drift import RESTART, find_drift, why_in
 
 AGENT_START_SECONDS = 15.0
 TIMEOUT_SECONDS = 60.0  # without an answer; an update of the launcher or a busy node takes less
-KUBELET_SECONDS = 60  # it resizes a container within a few seconds, or says why not
+KUBELET_SECONDS = 60  # the kubelet resizes a container within a few seconds, or says why not
 
 
 def assess(
@@ -93,8 +93,9 @@ def assess(
 def assess_for_restart(
     pods: tuple[AssessedPod, ...], facts: Facts, obstacle: str, revision: str, stable_revision: str
 ) -> tuple[AssessedPod, ...]:
-    """A pod that was created after a restart runs its revision. A rolling update replaces one that
-    cannot get the restart hot. `revision` is the one that the pods go to."""
+    """Assesses the pods for a restart. A pod that was created after a restart already runs the
+    restart's revision. A rolling update replaces a pod that cannot restart hot. `revision` is the
+    pods' target."""
     restarts = [each for each in (stable_revision, revision) if restart_of(each)]
     if not (restarts and pods):
         return pods
@@ -118,9 +119,9 @@ def assess_for_restart(
 def assess_for_named_version(
     pods: tuple[AssessedPod, ...], facts: Facts, revision: str
 ) -> tuple[AssessedPod, ...]:
-    """Marks the pods whose agent cannot read the app's ConfigMaps and Secrets. Nobody knows whether
-    those have changed. A restart reads them in another way, and a twin gets them from the kubelet.
-    A release that such a pod has begun goes on."""
+    """Marks the pods whose agent cannot read the app's ConfigMaps and Secrets. In such a pod, a new
+    process might get outdated values. A restart reads the values in another way, and a twin gets
+    them from the kubelet. A release that such a pod has begun continues."""
     unable = {
         pod.name: why
         for pod in pods
@@ -193,11 +194,12 @@ def _with_timeouts(
     pods: list[AssessedPod],
     now: datetime,
 ) -> tuple[AssessedPod, ...]:
-    """A launcher does not respond while its app crashes again and again, or when it is broken
-    itself. An agent may only be cut off: while any pod serves, no pod is replaced for that.
+    """Decides which unresponsive pods are skipped or replaced. A launcher does not respond while
+    its app crashes repeatedly, or when the launcher itself is broken. But an agent may merely be
+    cut off from the operator, so no pod is replaced for an unresponsive agent while any pod serves.
 
-    A pod that cannot fetch what it starts with never starts, also if another version is wanted
-    meanwhile. While other pods serve, it waits, unless a rollout waits for it.
+    A pod that cannot fetch its first version never starts, even if another version is wanted by
+    now. While other pods serve, that pod is left to wait, unless a rollout waits for it.
     """
     serves = any(pod.serves for pod in pods)
     waits_for_nodes = rules.is_ordered or rules.recreates  # as the workload's own rollout does
@@ -227,7 +229,8 @@ def _with_timeouts(
             spec.progress_deadline_seconds, TIMEOUT_SECONDS
         )
         is_new = pod.agent is None and not (pod.revision_label or pod.crash_looping)
-        # The status does not list every silent agent, and a release waits for one that starts.
+        # The status does not list every unresponsive agent, and a release waits for an agent that
+        # is starting.
         waited = max(
             unresponsive_seconds, seconds_since(pod.ready_since, now) if pod.ready_since else 0.0
         )
@@ -240,7 +243,8 @@ def _with_timeouts(
 
 
 def _blocks_release(seen: Observation, rules: RolloutRules, pod: AssessedPod) -> bool:
-    """A release waits for each pod that has data of its own, and this one can get no file."""
+    """Returns whether the pod blocks the release: a release waits for each pod that has data of its
+    own, and this pod can get its files from no other pod."""
     wait = pod.waiting.boot if pod.waiting and pod.boot_failure else None
     is_waited_for = rules.is_ordered and bool(seen.memory.touched.revision)
     return is_waited_for and wait is not None and not pods_with_files(seen.pods, wait.needs)

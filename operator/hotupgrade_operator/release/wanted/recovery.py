@@ -1,4 +1,4 @@
-"""Recognises a restore, and rebuilds what its lost status knew, as far as other objects tell.
+"""Recognizes a restore, and rebuilds the lost status from other objects, as far as possible.
 
 Deleting the HotUpgrade and creating it again has the same effect. Without this module, the operator
 would take each pod's first image for the stable version, and go back to it. `recover` is the step
@@ -6,7 +6,7 @@ of a reconcile. What it cannot put into the memory yet has a function of its own
 
     lacks_rejection  the held image was rolled back, and no pod has pulled it again so far
     awaits_adoption  the workload is back with its hold, and its pods are not
-    lost_restart     only the pods know the restart that they have had
+    lost_restart     only the pods know their last restart
     lost_fallback    a rolling update of the former HotUpgrade goes on
     lost_version     a pod is created before any reconcile has run
 """
@@ -44,8 +44,9 @@ ADOPTION_SECONDS = 10.0
 
 
 def recover(seen: Observation, find: Callable[[Observation], Wanted]) -> Wanted:
-    """Returns what `find` makes of the observation with its whole memory. That runs a second time
-    only if the pods know the stable revision, which depends on how the first run assesses them."""
+    """Returns the result of `find` for the observation with its recovered memory. `find` runs a
+    second time only if the pods know the stable revision, and that depends on how the first run
+    assesses them."""
     wanted = find(seen.using_memory(_recover_from_workload(seen)))
     if memory := _recover_from_pods(wanted):
         wanted = find(seen.using_memory(memory))
@@ -64,7 +65,7 @@ def lacks_rejection(wanted: Wanted) -> bool:
 
 def awaits_adoption(wanted: Wanted) -> bool:
     """Returns whether the workload has just been restored, and its controller or the watch does not
-    have its pods yet. It must not be taken for a workload without pods."""
+    have its pods yet. Such a workload must not be mistaken for a workload without pods."""
     workload, pods = wanted.seen.workload, wanted.pods
     is_new = workload.created and seconds_since(workload.created, wanted.now) < ADOPTION_SECONDS
     are_known = 0 < len(pods) == workload.created_pods or any(pod.runs for pod in pods)
@@ -80,8 +81,8 @@ def lost_restart(seen: Observation, program: str) -> int:
 
 
 def lost_fallback(seen: Observation) -> str:
-    """Returns the revision that such a rolling update brings, or "". Only the restored record keeps
-    its next pods from starting the program of their image."""
+    """Returns the revision that a rolling update of the former HotUpgrade delivers, or "". Only the
+    restored record keeps the next pods from starting the program of their image."""
     record = _restored_record(seen)
     if not (record and record.touched and record.token == seen.workload.token != ""):
         return ""
@@ -92,8 +93,8 @@ def lost_fallback(seen: Observation) -> str:
 def lost_version(
     record: DataVersion, memory: RememberedStatus, pod: str, token: str
 ) -> BootConfig | None:
-    """Returns a new pod's named version if only the workload's record knows it. `token` is that of
-    its template."""
+    """Returns a new pod's named version if only the workload's record knows it. `token` is the
+    rolling update token in the pod's template."""
     found = record.of_pod(pod, token)
     if found is None or found.artifact is None or record.superseded:
         return None
@@ -113,9 +114,10 @@ def _restored_record(seen: Observation) -> DataVersion | None:
 
 def _recover_from_workload(seen: Observation) -> Memory:
     """Takes the versions that may have changed data from the workload's annotations. A status that
-    knows a version is newer than these: a user may just have allowed the pods to go back."""
+    knows a version is newer than the annotations: a user may just have allowed the pods to go
+    back."""
     memory, touched, added = seen.memory, seen.workload.hold.touched, list[HistoryEntry]()
-    if seen.request and not memory.observed_generation:  # the copy has brought an old request
+    if seen.request and not memory.observed_generation:  # a restored object has an old request
         memory = replace(memory, handled_request=seen.request[:MAX_CHARACTERS])
     named = _restored_record(seen)
     if named and named.superseded:
@@ -166,10 +168,10 @@ def _with_stable(memory: Memory, found: HistoryEntry) -> Memory:
 
 
 def _recover_from_pods(wanted: Wanted) -> Memory | None:
-    """Takes the stable revision from the pods. It returns None if the status lacks none.
+    """Takes the stable revision from the pods. Returns None if the status needs nothing from them.
 
-    Usually only its ID is known. Each pod can roll back to it from its own store, but no other pod
-    starts with a revision only because an agent reports it.
+    Usually only the revision's ID is known. Each pod can roll back to the revision from its own
+    store. But an agent's report alone never makes another pod start that revision.
     """
     memory = wanted.seen.memory
     if memory.stable_revision != IMAGE_REVISION:
@@ -205,8 +207,8 @@ def pods_with_good_image(seen: Observation, image: str) -> list[PodObservation]:
     """Returns the pods that got the workload's last good image hot. One is enough: the others may
     be new, or have the next image already. `image` is that of the template.
 
-    Only their annotation tells. A pod that was restored without the webhook has an empty store, and
-    so no committed revision.
+    Only the pods' annotation shows this. A pod that was restored without the webhook has an empty
+    store, and so no committed revision.
     """
     workload, hold = seen.workload, seen.workload.hold.record
     if hold is None and (workload.held or workload.rolling):
@@ -235,8 +237,8 @@ def _is_settled(pod: AssessedPod) -> bool:
 
 
 def _pods_of_majority(wanted: Wanted) -> list[AssessedPod]:
-    """Returns the pods of the revision that more than half of the agents report, unless that is the
-    target: it must still prove itself."""
+    """Returns the pods of the revision that more than half of the agents report, unless that
+    revision is the target, which must still prove itself."""
     pods = [pod for pod in wanted.pods if pod.agent and not pod.terminating]
     if not (wanted.is_accepted and pods):
         return []

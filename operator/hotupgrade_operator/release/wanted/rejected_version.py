@@ -21,7 +21,7 @@ from hotupgrade_operator.release.pods.sources import SOURCE_FAILURES
 
 type Fields = Callable[[HotUpgradeSpec], object]
 
-# These say only what follows a start that has succeeded or failed.
+# These fields only affect what follows a start, so an edit of them cannot fix a failed start.
 AFTER_START = (
     "rollbackWindowSeconds",
     "lameDuckSeconds",
@@ -78,7 +78,8 @@ DEFAULT_FIELDS = (_delivery_fields, _source_fields, _start_fields)
 
 
 def with_kept_rejection(seen: Observation, spec: HotUpgradeSpec) -> Memory:
-    """Returns the memory for the case that `spec` is accepted. An image in it has its digest."""
+    """Returns the memory for the case that `spec` is accepted. An image in `spec` already has its
+    digest."""
     memory, known = seen.memory, last_rejected(seen.memory)
     is_edited = memory.rejected_generation == memory.accepted_generation != seen.generation
     if not (known and is_edited) or known.revision != wanted_revision(spec.artifact, memory):

@@ -14,7 +14,7 @@ Another version leads back to NONE, unless it has to bring a restart that is not
 an undo of the change that the rollout is held for.
 
 status.restart is written before any pod gets a command. An agent reports a change until its pod has
-got today's values. So an operator that is killed neither loses a restart nor repeats one.
+the current values. So an operator that is killed neither loses a restart nor repeats one.
 """
 
 from datetime import datetime
@@ -47,7 +47,7 @@ MAX_NAMES = 3
 
 
 class RestartState(Enum):
-    NONE = auto()  # the spec's program has had none
+    NONE = auto()  # the spec's program has had no restart
     UNDER_WAY = auto()
     STABLE = auto()
     REJECTED = auto()
@@ -74,13 +74,13 @@ def next_memory(seen: Observation, spec: HotUpgradeSpec, memory: Memory, now: da
     if state_of(memory.restart, memory) is not RestartState.REJECTED:
         return memory
     if _pending_verb(seen) is Verb.RETRY or memory.rejected_generation != seen.generation:
-        # Pods that were created since its rejection have other values than today's.
+        # Pods that were created since its rejection have values that differ from the current ones.
         return _begin(seen, program, memory, memory.restart.cause, now)
     return without_rejection(memory) if _has_only_newer_pods(seen, memory) else memory
 
 
 def why_no_restart(seen: Observation, spec: HotUpgradeSpec, memory: Memory) -> str:
-    """Says why no restart can begin. It is empty if one can."""
+    """Says why no restart can begin. The result is empty if a restart can begin."""
     revision = wanted_revision(spec.artifact, memory)
     rejected, is_stable = (
         _rejected_entry(seen, memory, revision),
@@ -125,7 +125,8 @@ def _begin(seen: Observation, program: str, memory: Memory, cause: str, now: dat
 
 
 def _has_only_newer_pods(seen: Observation, memory: Memory) -> bool:
-    """Returns whether all pods are ready and newer than the rejected restart. Then it works now."""
+    """Returns whether all pods are ready and newer than the rejected restart. That shows that the
+    new configuration works."""
     rejected = _rejected_entry(seen, memory, memory.rejected_revision)
     if seen.workload.held or seen.workload.rolling or not rejected:
         return False
@@ -154,7 +155,7 @@ def _for_program(seen: Observation, program: str) -> Restart:
     )
     if restart.program and not has_ended and not restart.template:
         return replace(restart, program=program)
-    # That of a held rollout begins again, if the template still asks for it.
+    # The restart of a held rollout begins again, if the template still asks for it.
     return _without_restart(memory, program, restart)
 
 
@@ -177,8 +178,9 @@ def _without_restart(memory: Memory, program: str, last: Restart) -> Restart:
 
 
 def _changed_objects(seen: Observation, memory: Memory, revision: str, now: datetime) -> list[str]:
-    """Names the changed objects of spec.restartOn that agents report. `revision` is the spec's.
-    Any object counts once in a held rollout: the new process may have read its old files."""
+    """Names the changed objects of spec.restartOn that agents report. `revision` is the spec's. In
+    a held rollout, an object of any kind counts once, because the new process may have read the
+    object's old files."""
     if not seen.spec.restart_on or seen.workload.rolling:
         return []
     kinds = tuple(f"{kind.value} " for kind in seen.spec.restart_on)
@@ -194,7 +196,7 @@ def _new_reports(
     seen: Observation, revision: str, rejected: HistoryEntry | None, now: datetime
 ) -> list[ObjectChanges]:
     """Kubelets notice one change at different times. So only a pod that has had the last restart
-    can tell a further change."""
+    can report a further change."""
     number = restart_of(revision)
     if not (number or rejected or revision == seen.memory.stable_revision):
         return []  # an upgrade is finished first
@@ -203,7 +205,8 @@ def _new_reports(
     current = [each for pod, each in reports if max(pod.restart, each.restart) >= number]
     if current or rejected is None:
         return current
-    # If the pod that tried it is gone, another one tries. Else no pod got as far as the values.
+    # If the pod that tried the restart is gone, another pod tries it. If that pod is still there
+    # and reports nothing, no pod got as far as reading the values.
     tried = any(agent.progress and agent.progress.revision == revision for _, agent in agents)
     since = 0.0
     if tried or rejected.reason in DELIBERATE_REJECTIONS:

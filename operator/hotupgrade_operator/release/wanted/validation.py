@@ -41,7 +41,7 @@ ADDRESS = re.compile(r"(?:tcp|udp)://(?:\[([0-9A-Fa-f:.]+)\]|([0-9.]+)):([0-9]{1
 PATH = re.compile(r"/[^/\0].*")
 MAX_PATH = 107  # bytes; unix(7)
 RESTART_EPOCH = "--restart-epoch"
-PLATFORMS = ("linux/amd64", "linux/arm64")  # the launcher's
+PLATFORMS = ("linux/amd64", "linux/arm64")  # those for which the launcher is built
 MAX_URL_CHARACTERS = 100  # in a message
 MAX_ARTIFACT_BYTES = 16 << 10  # the status has the artifact of each version in its history
 # https://kubernetes.io/docs/concepts/overview/working-with-objects/names/#dns-subdomain-names
@@ -68,7 +68,7 @@ def decode_problem(error: msgspec.DecodeError) -> str:
 
 
 def spec_problem(spec: HotUpgradeSpec) -> str:
-    """It is empty if the spec is valid."""
+    """Returns the first problem of the spec, or "" if the spec is valid."""
     return next(_problems(spec), "")
 
 
@@ -111,8 +111,9 @@ def _artifact_problems(artifact: Artifact) -> Iterator[str]:
 
 
 def _signature_problems(artifact: Artifact) -> Iterator[str]:
-    """An agent looks for the signature at the file's URL with a suffix. Where none can be, it would
-    report a failed verification, which looks like an attack."""
+    """An agent looks for the signature at the file's URL with a suffix. Where no signature can
+    exist at such a URL, the agent would report a failed verification, which looks like an
+    attack."""
     sources = {f"platforms[{name}].source": p.source for name, p in artifact.platforms.items()}
     for where, source in {"source": artifact.source, **sources}.items():
         url = source.http.url if source and source.http else ""
@@ -199,7 +200,7 @@ def _folder_problems(spec: HotUpgradeSpec, artifact: Artifact) -> Iterator[str]:
 
 
 def is_folder_path(text: str) -> bool:
-    """Returns whether it is an absolute path below /, written in the shortest way."""
+    """Returns whether the text is an absolute path below /, written in the shortest way."""
     path = PurePosixPath(text)
     return text == str(path) and path.is_absolute() and path.name != "" and ".." not in path.parts
 
@@ -375,10 +376,11 @@ def workload_problem(spec: HotUpgradeSpec, workload: Workload) -> str:
 
 
 def can_replace(spec: WrittenSpec, words: Sequence[str] | None) -> bool:
-    """Returns whether the launcher can replace what the artifact stands for. `words` is the
-    command, or None if the template does not tell; then the launcher checks it when an upgrade
-    starts. It also checks a folder: perhaps only the image names that, as its working directory.
-    And it checks a program that a script may start, if the pod has a stand-in."""
+    """Returns whether the launcher can replace the file or folder that the artifact stands for.
+    `words` is the app's command, or None if the template does not show it. Three cases are left to
+    the launcher, which checks them when an upgrade starts: an unknown command; a folder, which
+    perhaps only the image names, as its working directory; and a program that a script may start,
+    if the pod has a stand-in."""
     if (artifact := spec.artifact) is None:
         return True
     has_stand_in = words and may_be_compiled(words[0]) and spec.handoff.signal is None
@@ -393,8 +395,8 @@ def can_replace(spec: WrittenSpec, words: Sequence[str] | None) -> bool:
 
 
 def restart_epoch(spec: HotUpgradeSpec, words: Collection[str]) -> str:
-    """Returns the word of the app's command that sets Envoy's restart epoch, if one does. None may,
-    because the launcher sets it for each process."""
+    """Returns the word of the app's command that sets Envoy's restart epoch, if there is one. No
+    word may do that, because the launcher sets the epoch for each process."""
     signal = spec.handoff.signal
     if signal is None or signal.profile is not SignalProfile.ENVOY:
         return ""

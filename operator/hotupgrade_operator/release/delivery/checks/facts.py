@@ -1,4 +1,4 @@
-"""Collects what the checks get. No fact has a default, so a caller cannot forget one."""
+"""Collects the input of the checks. No fact has a default, so a caller cannot forget one."""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
@@ -34,16 +34,16 @@ class Facts:
     changes_image: bool  # of the pod template
     can_change_images: bool  # the chart has images.whole
     changed: frozenset[str]  # the fields that the release changes
-    no_twin: str  # why the webhook would give a new pod none
+    no_twin: str  # why the webhook would give a new pod no twin
     refused_image: Cause  # why running pods cannot get the image
-    unknown_stop_signal: str  # why the old process would not get its own
+    unknown_stop_signal: str  # why the old process would not get its stop signal
     no_overlap: str  # why the running pods allow no second process
     identity_sign: str  # see pods/second_process.py
-    misread_overlap: str  # which autoscaler would take the memory of a second process for load
+    misread_overlap: str  # which autoscaler would mistake a second process's memory for load
     admission: Admission  # what other webhooks do to a pod
     edit: TemplateEdit  # what keeps the changed template from running pods
     no_injection: str  # why new pods get no launcher
-    fixed_container: str  # one that keeps the named version with which its pod was created
+    fixed_container: str  # a container that keeps the named version with which its pod was created
     begun: frozenset[Way]  # how pods have begun this release: side by side, or stop first
     has_touched_data: bool  # see data/data_versions.py; no scaling may change that verdict
 
@@ -87,7 +87,8 @@ class Facts:
         *,
         can_change_images: bool,
     ) -> Self:
-        """`changed` is empty for a new pod. A claim that was not read counts as one for one pod."""
+        """`changed` is empty for a new pod. A claim that was not read is assumed to allow only one
+        pod."""
         workload = replace(workload, claims=workload.claims or {})
         known = cls.of_manifest(spec, workload, can_change_images=can_change_images)
         has_image = not changed or "Container.image" in changed
@@ -106,7 +107,8 @@ class Facts:
         workload, present = seen.workload, sum(not pod.is_shutting_down for pod in seen.pods)
         nodes = max(workload.last_nodes, present)  # a pod that is being replaced still counts
         if (kernel := seen.memory.injection.kernel) and not any(p.injected for p in seen.pods):
-            workload = replace(workload, kernels=frozenset({kernel}))  # a launcher knows better
+            # A launcher's report is better.
+            workload = replace(workload, kernels=frozenset({kernel}))
         begun = frozenset(_ways_begun(seen))
         fixed = (
             name for p in seen.pods if not p.is_shutting_down for name in p.record.other_containers
@@ -134,8 +136,9 @@ class Facts:
         )
 
     def as_admitted(self) -> Self | None:
-        """Puts a fresh pod, or else a running one, in place of the template; None if neither is
-        known. The template's images stay: they show which containers share one."""
+        """Returns the facts with a dry-run pod, or else a running pod, in place of the template;
+        None if neither is known. The template's images stay, because they show which containers
+        share an image."""
         if not self.admission.pods:
             return None
         found, own = self.admission.pods[0].as_workload, self.workload
@@ -163,7 +166,7 @@ class Facts:
     @cached_property
     def rules(self) -> RolloutRules:
         """`overlap: Never` asks for a stop also where the workload has too few pods for one. A
-        release that has stopped a pod must be able to end, or to go back."""
+        release that has stopped a pod must be able to finish, or to roll back."""
         rules = RolloutRules.of(self.spec.workload_ref.kind, self.workload.spec, self.replicas)
         is_asked = self.spec.handoff.overlap is Overlap.NEVER and rules.is_rounded_to_zero
         must_go_on = Way.STOP_FIRST in self.begun and not rules.unavailable
@@ -205,7 +208,8 @@ def _why_no_second_process(
         if is_locked and spec.handoff.checks_overlap:
             return "the app holds a lock in a volume"
         listens = listens or any(each.sockets for each in launcher.generations)
-        # The launcher calls a process a worker only after the time that it has to listen.
+        # The launcher calls a process a worker only after the time allowed for it to listen has
+        # passed.
         is_worker = is_worker or launcher.no_listener or pod.stop is not None
     if is_worker and not listens:
         return NO_LISTENER

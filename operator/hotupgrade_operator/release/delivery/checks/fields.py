@@ -1,4 +1,4 @@
-"""Says what a hot upgrade makes of every field of a workload and an image, so none is forgotten.
+"""Says how a hot upgrade handles each field of a workload and an image, so that none is forgotten.
 
 The rows are about a field that is present. A release that changes more of the pod template than the
 app's image, also in init containers, is never held (admission/holds/changed_workload.py). A
@@ -13,7 +13,7 @@ from hotupgrade_operator.release.model.causes import CauseId as Id
 
 @dataclass(frozen=True)
 class Honoured:
-    test: str  # that shows it: a file below tests/, or a function
+    test: str  # the test that shows it: a file below tests/, or a function
 
 
 @dataclass(frozen=True)

@@ -1,6 +1,7 @@
 """Decides whether running pods would start and stop an image's app as a new pod does.
 
-Both are fixed when a container is created, so an image that changes one needs new pods.
+The command and the stop signal are fixed when a container is created, so an image that changes
+either needs new pods.
 """
 
 import hashlib
@@ -33,7 +34,8 @@ USUAL_SIGNALS = {
 
 
 def inspection_requests(facts: ImageFacts, image: ResolvedImage) -> list[InspectionRequest]:
-    """Returns what must be known about images. Of two with one tag, the newer comes last."""
+    """Returns what must be known about images. Of two images with the same tag, the newer comes
+    last."""
     app = facts.app
     of_command = bool(app.name and not app.command) or bool(_init_without_command(facts))
     if not facts.images.enabled or not (of_command or uses_signal_of_image(facts)):
@@ -46,16 +48,17 @@ def inspection_requests(facts: ImageFacts, image: ResolvedImage) -> list[Inspect
     found = []
     for pod in sorted(images.values(), key=lambda pod: pod.created):
         ref, digest = _first_image(pod)
-        has_digest = pod.image_id.endswith(digest)  # with a twin, it may have another by now
+        has_digest = pod.image_id.endswith(digest)  # a twin's pod may have another image by now
         pull = exact_name(ref, pod.image_id) if has_digest else with_image_digest(ref, digest)
         found.append(InspectionRequest(ref, digest, pull, of_command))
-    if of_command and (hold := facts.workload.hold.record):  # new pods get it
+    if of_command and (hold := facts.workload.hold.record):  # new pods get the good image
         found.append(InspectionRequest(hold.good_image, "", hold.good_image, of_command))
     if facts.workload.held and image.ref == app.image and image_digest(image.image):
         pull = name_to_pull(image.image, app.image)
         found.append(InspectionRequest(app.image, image_digest(image.image), pull, of_command))
     elif of_command or (facts.workload.held and any(pod.has_keeper for pod in facts.pods)):
-        # After its check, an inspection would start during a keeper's gap, and slow the app down.
+        # If the inspection waited for the image's check, it would start during a keeper's gap, and
+        # slow the app down.
         found.append(InspectionRequest(app.image, "", app.image, of_command))
     return found
 
@@ -123,8 +126,8 @@ def suspected_stop_signal(facts: ImageFacts) -> str:
 
 
 def why_process_differs(facts: ImageFacts, ref: str, image: ResolvedImage) -> str:
-    """Returns why running pods would not start or stop the followed image as a new pod does. Empty
-    also while that is not known."""
+    """Returns why running pods would not start or stop the followed image as a new pod does. The
+    result is also empty while that is not known."""
     new = facts.images.find(ref, image_digest(image.image))
     if new is None or not facts.images.enabled or facts.workload.hold.has_good_image:
         return ""
@@ -141,7 +144,7 @@ def why_process_differs(facts: ImageFacts, ref: str, image: ResolvedImage) -> st
 
 def token_for_moved_tag(facts: ImageFacts) -> str:
     """Returns a token for a rolling update, if pods got the command of an image that their tag no
-    longer named. It stays the same while nodes have different images with that tag."""
+    longer named. The token stays the same while nodes have different images with that tag."""
     config = facts.images.find(facts.app.image) if uses_command_of_image(facts) else None
     if config is None or (command := _command(facts, config)) is None:
         return ""
@@ -165,7 +168,8 @@ def _init_without_command(facts: ImageFacts) -> str:
 
 
 def _unknown_init_command(facts: ImageFacts, new: ImageConfig) -> str:
-    """That of the good image is needed to go back."""
+    """Says why the command of an init container is unknown. The good image's command is needed too,
+    for a rollback."""
     name, hold = _init_without_command(facts), facts.workload.hold.record
     for config in (new, facts.images.find(hold.good_image)) if name and hold else ():
         if config and config.entrypoint is None and config.problem:

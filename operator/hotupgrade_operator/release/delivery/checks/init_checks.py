@@ -44,7 +44,7 @@ def cannot_run(facts: Facts) -> Iterator[Finding]:
 
 def other_repository(facts: Facts) -> Iterator[Finding]:
     """The chart's admission-images.yaml would refuse the container, perhaps only after the stop.
-    The webhook holds such a change all the same, because only the hold has the former image."""
+    The webhook still holds such a change, because only the hold has the former image."""
     hold = None if facts.changed else facts.workload.hold.record
     if hold and (before := repository_of(hold.good_image)) != repository_of(facts.app.image):
         for init in facts.reruns.containers:
@@ -58,7 +58,7 @@ def memory(facts: Facts) -> Iterator[Finding]:
     spec = facts.pod
     limits = {each.name: _memory_limit(each) for each in (*spec.containers, *spec.init_containers)}
     if not all(limits.values()):
-        return  # the pod has none
+        return  # the pod has no memory limit
     for init in facts.reruns.containers:
         spare = limits[facts.app.name] - limits[init.name]
         if spare < 0 or (spare == 0 and not is_whole_image(facts.spec.artifact)):
@@ -83,7 +83,8 @@ def _own_fields(init: InitContainer) -> Iterator[Finding]:
 
 
 def _volumes(reruns: Reruns, init: InitContainer) -> Iterator[Finding]:
-    """No other container starts again, and an emptyDir is emptied first."""
+    """Finds volumes that prevent a second run of the init container. No other container starts
+    again, and an emptyDir is emptied before the run."""
     spec = reruns.workload.template.spec
     others = [c for c in (*spec.init_containers, *spec.containers) if c.name != reruns.app.name]
     before = [c.name for c in others[: others.index(init)] if not c.is_sidecar]

@@ -1,7 +1,8 @@
-"""Checks that the probes can ask the new process, and that the old one stops as its pod would.
+"""Checks that the probes can reach the new process, and that the old process stops as its pod
+would.
 
-spec.health replaces each probe that cannot. What a command connects to shows only when it
-runs; then the agent reports a failed hand-over.
+spec.health replaces each probe that cannot reach the new process. What an exec probe connects to is
+known only when it runs; if it misses the new process, the agent reports a failed hand-over.
 """
 
 from collections.abc import Collection, Iterator
@@ -87,13 +88,15 @@ def post_start_request(facts: Facts) -> Iterator[Finding]:
 
 
 def pre_stop_request(facts: Facts) -> Iterator[Finding]:
-    """A process that stops first is alone, so a command reaches only that one."""
+    """A process that stops first is the only one in its pod, so a hook's command cannot reach the
+    new process."""
     return pre_stop_hook(facts, is_alone=True)
 
 
 def pre_stop_of_replica(facts: Facts) -> Iterator[Finding]:
-    """With scope Path, new connections wait from before the hook, and a failover needs them. With
-    scope Image, Redis with Sentinel has more failovers than in a rolling update."""
+    """With scope Path, new connections are already waiting when the hook starts, but a failover
+    needs them. With scope Image, Redis with Sentinel has more failovers than in a rolling
+    update."""
     has_command = Termination(facts.app.lifecycle.pre_stop).command(facts.spec.handoff)
     if has_command and facts.rules.is_ordered and facts.replicas > 1 and not facts.begun:
         why = "may start a failover, for which the other replicas expect the pod to be replaced"
@@ -110,9 +113,10 @@ def pre_stop_hook(facts: Facts, is_alone: bool = False) -> Iterator[Finding]:
 
 
 def app_terminates_tls(facts: Facts) -> Iterator[Finding]:
-    """A sleep gives proxies the time to stop using a pod that has left its Services. Side by side,
-    the pod stays in them, and moving the connections has that effect. Those with TLS cannot move,
-    so a request could meet their close. Without the sleep, it can in a rolling update too."""
+    """A preStop sleep gives proxies time to stop using a pod that has left its Services. In a
+    side-by-side upgrade, the pod stays in its Services, and moving the connections to the new
+    process has the same effect. But TLS connections cannot be moved, so a request could fail when
+    the old process closes one. Without the sleep, the same can happen in a rolling update."""
     handoff, app = facts.spec.handoff, facts.app
     if facts.begun or handoff.kept_connections is KeptConnections.LEAVE:
         return
@@ -126,8 +130,8 @@ def app_terminates_tls(facts: Facts) -> Iterator[Finding]:
 
 
 def _sign_of_tls(app: Container) -> str:
-    """Returns the field that shows it. A port for metrics does not count, because it serves no
-    client traffic."""
+    """Returns the field that shows that the app terminates TLS. A port for metrics does not count,
+    because it serves no client traffic."""
     for name, probe in _probes_of(app):
         if probe.http_get is not None and probe.http_get.scheme == "HTTPS":
             return f"{name}.httpGet.scheme"

@@ -1,4 +1,5 @@
-"""Checks whether two processes of the app may run at a time, or else the old one can stop first.
+"""Checks whether two processes of the app may run at the same time, and if not, whether the old
+process can stop first.
 
 Where Kubernetes gives something to one pod at a time, the program may rely on being alone. A stop
 must take no more pods down than the workload allows, and leave no old version on new data.
@@ -80,7 +81,8 @@ def one_identity(facts: Facts) -> Iterator[Finding]:
 
 
 def _is_undecided(facts: Facts) -> bool:
-    """An upgrade that has begun with two processes ends that way."""
+    """Returns whether the checks still choose the way. An upgrade that has begun with two processes
+    continues with two."""
     return facts.spec.handoff.checks_overlap and Way.SIDE_BY_SIDE not in facts.begun
 
 
@@ -134,7 +136,8 @@ def persistent_volumes(facts: Facts) -> Iterator[Finding]:
 
 
 def scratch_volumes(facts: Facts) -> Iterator[Finding]:
-    """These only warn, because most are only scratch space. The agent looks for locks in them."""
+    """Scratch volumes cause only a warning, because most hold no lasting data. The agent looks for
+    locks in them."""
     if not facts.spec.handoff.checks_overlap:
         return
     for mount, source in facts.workload.spec.writable_mounts(facts.app):
@@ -148,10 +151,10 @@ def scratch_volumes(facts: Facts) -> Iterator[Finding]:
 
 
 def _is_shared(facts: Facts, mount: Mount, source: VolumeSource) -> bool | None:
-    """Returns whether the workload's own rolling update lets two pods write there. None: the access
-    modes of the claim decide, and were not looked up."""
+    """Returns whether the workload's own rolling update lets two pods write there. Returns None if
+    the access modes of the claim decide, and they were not looked up."""
     workload, surges = facts.workload, facts.rules.surge > 0
-    # The pods of a StatefulSet or DaemonSet often have a folder each, by their name or node.
+    # The pods of a StatefulSet or DaemonSet often have a folder each, chosen by their name or node.
     has_peers = facts.rules.kind.has_equal_pods and (workload.replicas or 1) > 1
     if mount.sub_path_expr or not (surges or has_peers):
         return False
@@ -208,21 +211,23 @@ def goes_back(facts: Facts) -> bool:
 
 
 def data_at_risk(facts: Facts) -> str:
-    """Names data that a failed version may have migrated, and that the workload's own rollout would
-    not show to the previous one. No check can tell that an app has no database elsewhere."""
+    """Names data that a failed version may have migrated, and that the previous version would never
+    see again in the workload's own rollout. No check can tell that an app has no database
+    elsewhere."""
     own = RolloutRules.of(facts.spec.workload_ref.kind, facts.workload.spec, facts.replicas)
     mounts = [mount for mount, _ in persistent_mounts(facts)]
     if own.unavailable:  # otherwise a halt would cost a pod that Kubernetes keeps serving
         mounts += facts.reruns.kept_scratch()
     if mounts:
         return f"the data in {', '.join(mount.mount_path for mount in mounts)}"
-    # A DaemonSet's number of pods is an accident of the cluster, and its manifest does not have it.
+    # A DaemonSet's number of pods depends on the cluster, and is not in its manifest.
     stops_all = not (own.kind.is_per_node or own.surge) and own.unavailable >= own.replicas
     return "a database" if stops_all else ""
 
 
 def migration(facts: Facts) -> Iterator[Finding]:
-    """No single write gives both such an init container and the app's files the new version."""
+    """Finds an init container that may migrate persistent data. No single write can give the new
+    version both to such an init container and to the app's files."""
     for init, run in zip(facts.reruns.containers, facts.reruns.runs(), strict=True):
         if run.changes_data and not (goes_back(facts) or facts.begun):
             why = "writes a persistent volume, which a reboot could leave to the old version"
@@ -231,7 +236,8 @@ def migration(facts: Facts) -> Iterator[Finding]:
 
 
 def named_version(facts: Facts) -> Iterator[Finding]:
-    """Only the webhook gives such a version to a new pod, so a rolling update is no safer."""
+    """Warns about a named version with persistent data. Only the webhook gives a named version to a
+    new pod, so a rolling update is no safer."""
     is_named = facts.spec.artifact and not facts.changes_image
     if is_named and persistent_mounts(facts) and not goes_back(facts):
         why = (

@@ -1,6 +1,6 @@
-"""Checks running pods, so that no release waits for a pod that cannot go hot.
+"""Checks running pods, so that no release waits for a pod that cannot be upgraded hot.
 
-Each check returns why a pod cannot, or an empty text.
+Each check returns why the pod cannot be upgraded hot, or "".
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -25,9 +25,10 @@ MAY_NOT_UPGRADE = "the operator may not upgrade running pods"
 CREATED_BEFORE = "it was created before scope Image was set; a new pod gets one"
 MORE_MEMORY = "raise the limit, or set spec.handoff.resources to Resize or Ignore"
 NO_HOT_RESTART = "it cannot restart hot"
-# Kubernetes never removes one, and their results share 12 KiB.
+# The limit for a pod's ephemeral containers. Kubernetes never removes one, and their results share
+# 12 KiB.
 MAX_CONTAINERS = 100
-MAX_IMAGES = 10  # of one pod: the kubelet removes no image that one of its containers has had
+MAX_IMAGES = 10  # per pod: the kubelet removes no image that a pod's container has used
 CONSEQUENCE = "during a probe, the old version may answer in place of the new one"
 SET_FALSE = "set spec.handoff.callsItself to false if the probe needs no such call"
 
@@ -45,7 +46,7 @@ def old_values(_: HotUpgradeSpec, pod: AssessedPod) -> str:
 
 
 def outdated(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
-    """Its agent could go hot, but the pod lacks something that the spec asks for."""
+    """Finds a pod whose agent is hot capable, but which lacks something that the spec asks for."""
     return not_capable(spec, pod) if pod.incapable_reason else ""
 
 
@@ -63,7 +64,8 @@ def no_response(_: HotUpgradeSpec, pod: AssessedPod) -> str:
 def no_memory(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
     if not room.lacks_memory(pod, spec):
         return ""
-    # Without figures, which change all the time: the preflight check has them.
+    # The message has no figures, because they change all the time. The preflight check reports
+    # them.
     text = f"{pod.name}: its memory limit leaves no room for a second process"
     why = room.why_not_enlarged(pod, spec)
     return f"{text}; {why or MORE_MEMORY}"
@@ -71,7 +73,7 @@ def no_memory(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
 
 def no_room_beside_sidecars(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
     """The launcher cannot see what other containers use, so it would not protect the old process.
-    As with a tight limit, HotOnly asks for a start all the same."""
+    As with a tight limit, HotOnly starts the process anyway."""
     is_asked = spec.handoff.resources is HandoffResources.IGNORE
     if is_asked or spec.strategy.type is StrategyType.HOT_ONLY:
         return ""
@@ -85,7 +87,7 @@ def no_room_beside_sidecars(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
 
 
 def no_cpu(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
-    """A throttled start is no obstacle with HotOnly, because the release would otherwise never
+    """A throttled start is not an obstacle with HotOnly, because the release would otherwise never
     complete."""
     why = room.why_throttled(pod, spec)
     return f"{pod.name}: {why}" if why and spec.strategy.may_roll else ""
@@ -152,8 +154,9 @@ def no_image_change(_: HotUpgradeSpec, pod: PodObservation) -> str:
 
 
 def too_many_images(seen: Observation, spec: HotUpgradeSpec, digest: str) -> Cause:
-    """Returns why the image with this digest is to come in new pods, although it could come hot.
-    It is asked once, before the image begins, and never applies to HotOnly or to a way back."""
+    """Returns why new pods must deliver the image with this digest, although a hot upgrade could.
+    The check runs once, before the image's release begins. It never applies to HotOnly, or to a
+    return to an earlier image."""
     stable = (image_source(each.artifact) for each in seen.memory.history if each.result == STABLE)
     had = {image_digest(each.ref) for each in stable if each} | {p.image_digest for p in seen.pods}
     if digest in had or not spec.strategy.may_roll:
@@ -179,7 +182,8 @@ def no_restart(
     """Says why the pod cannot restart hot. Its agent must watch objects of these `kinds`. `others`
     is Workload.objects_of_others."""
     for name, container in others.items():
-        if name not in pod.record.objects_of_others:  # else its agent sees whether it has changed
+        # Otherwise the agent sees whether the object has changed.
+        if name not in pod.record.objects_of_others:
             return f"container {container} uses {name}, and would not start again"
     if not kinds <= {*pod.watches}:
         return "it was created before spec.restartOn, and would miss the next change"
@@ -236,8 +240,8 @@ def mixed_versions(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
 
 def old_version_may_answer(handoff: Handoff, pod: AssessedPod) -> tuple[PreflightLevel, str] | None:
     """Blocks if the program's listeners suggest that it calls itself, or warns if a setting asks
-    for that risk. If a call is only possible, the note passes. It returns None if the launcher
-    keeps every call within its version."""
+    for that risk. If such a call is merely possible, the check passes with a note. Returns None if
+    the launcher keeps every call within its version."""
     launcher = pod.launcher
     if launcher is None or launcher.mode is Mode.PLAIN or not pod.may_overlap:
         return None

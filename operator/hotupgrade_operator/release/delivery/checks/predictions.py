@@ -1,8 +1,9 @@
-"""Foresees the causes of a rolling update that a pod template shows, but the table does not.
+"""Predicts causes of a rolling update that a pod template shows, but that table.py does not check.
 
-The operator finds these in running pods, in a dry run, or when the release comes. So they decide
-nothing, and only tell the user beforehand: in the warnings of an apply, in the status, and in the
-plugin's `lint` and `scan`. Each gets the ID that the release would get.
+The operator finds these causes in running pods, in a dry run, or when the release begins. So a
+prediction decides nothing, and only informs the user in advance: in the warnings of an apply, in
+the status, and in the plugin's `lint` and `scan`. Each prediction has the ID that the release would
+get.
 """
 
 import re
@@ -34,21 +35,16 @@ VAULT_INJECTORS = {
 TRUE, FALSE = ("1", "t", "true"), ("0", "f", "false")  # for Go's ParseBool
 VAULT_VALUE = re.compile(r"(>>|\$\{)?vault:\S+#\S+")  # Bank-Vaults wraps the command for it
 TELEMETRY = "instrumentation.opentelemetry.io/"
-COPIED_AGENTS = (
-    "java",
-    "nodejs",
-    "python",
-    "dotnet",
-    "apache-httpd",
-    "nginx",
-)  # by init containers
-# No other value has such a tag by chance, unlike v1 or 8080: 1.2.3, a commit, v858 or build-42.
+# The languages whose OpenTelemetry agent an init container copies into the pod.
+COPIED_AGENTS = ("java", "nodejs", "python", "dotnet", "apache-httpd", "nginx")
+# Tags that no other value contains by chance: 1.2.3, a commit, v858 or build-42, but not v1 or
+# 8080.
 RELEASE_TAG = re.compile(r".*(\d+\.\d+\.\d+|[0-9a-f]{7,}|\d{6,}|[A-Za-z][-_.]?\d[\d.]*\d).*")
 
 
 @dataclass(frozen=True)
 class Prediction(Finding):
-    words: str = ""  # more exact than those of its ID
+    words: str = ""  # a short description, more exact than that of the ID
 
 
 def predict_for_pods(facts: Facts, handler: str = "") -> Iterator[Prediction]:
@@ -62,7 +58,7 @@ def predict_for_pods(facts: Facts, handler: str = "") -> Iterator[Prediction]:
 
 
 def predict_without_inspection(facts: Facts) -> Iterator[Prediction]:
-    """Finds what a named file meets if the chart lacks images.enabled."""
+    """Finds the obstacles to a named file if the chart lacks images.enabled."""
     if facts.spec.artifact and not image_source(facts.spec.artifact):
         images = ImageFacts(NO_IMAGES, facts.spec, facts.workload, ())
         if why := suspected_stop_signal(images):
@@ -71,7 +67,7 @@ def predict_without_inspection(facts: Facts) -> Iterator[Prediction]:
 
 
 def predict_for_next_image(facts: Facts) -> Iterator[Prediction]:
-    """Finds what the next release of a followed image would meet, except in its labels."""
+    """Finds the obstacles to the next release of a followed image, except those in its labels."""
     for check in (_not_held, _only_on_nodes, _script_in_volume, _repeated_version):
         yield from check(facts)
 
@@ -84,7 +80,8 @@ def unlisted_labels(facts: Facts, listed: Collection[str]) -> Iterator[Predictio
 
 
 def labels_with_version(facts: Facts) -> dict[str, Prediction]:
-    """Returns the labels that have the image's tag, each with what holds unless it is listed."""
+    """Returns the labels that have the image's tag, each with the prediction that applies unless
+    the chart lists the label."""
     labels, (has_tag, why) = facts.workload.spec.template.metadata.labels, _search_for_tag(facts)
     remedy = "add its key to images.versionLabels in the chart of hotupgrade"
     return {
@@ -108,7 +105,7 @@ def _injectors(facts: Facts) -> Iterator[Prediction]:
 
 
 def _injected_by(template: Template, app: Container) -> Iterator[tuple[str, str]]:
-    """The field that asks for a webhook, and whose it is."""
+    """Yields each field that triggers a webhook, with the name of the webhook's product."""
     annotations, field = template.metadata.annotations, "spec.template.metadata.annotations"
 
     def is_for_app(key: str, default: str) -> bool:
@@ -156,7 +153,7 @@ def _only_on_nodes(facts: Facts) -> Iterator[Prediction]:
 
 
 def _script_in_volume(facts: Facts) -> Iterator[Prediction]:
-    """As findOldPaths of the launcher's imagediff."""
+    """Follows the same rule as findOldPaths in the launcher's package imagediff."""
     command = (*(facts.app.command or facts.spec.command), *facts.app.args)
     words = [*command[:1], *re.findall(r"[\w./-]+", " ".join(command[1:]))]
     is_known = bool(facts.app.command or facts.spec.command)  # else the image's program is first
@@ -174,7 +171,7 @@ def _script_in_volume(facts: Facts) -> Iterator[Prediction]:
 
 
 def _fixed_values(facts: Facts) -> Iterator[tuple[str, str]]:
-    """The values that no hot upgrade brings, with their fields."""
+    """Yields the values that no hot upgrade can change, with their fields."""
     pod, template = facts.pod, facts.workload.spec.template
     restarts = bool(OF_TEMPLATE.intersection(facts.spec.restart_on))
     written = pod_of(template)["spec"]["containers"] if restarts and facts.app.env else ()
@@ -194,7 +191,8 @@ def _fixed_values(facts: Facts) -> Iterator[tuple[str, str]]:
 
 
 def _repeated_version(facts: Facts) -> Iterator[Prediction]:
-    """A release changes each place that has the app's image or tag, and only some come hot."""
+    """A release changes each place that has the app's image or tag, and a hot upgrade can change
+    only some of them."""
     app, (has_tag, why) = facts.app, _search_for_tag(facts)
     for each in facts.pod.containers:
         if each is not app and each.image == app.image != "":
@@ -211,7 +209,8 @@ def _repeated_version(facts: Facts) -> Iterator[Prediction]:
 
 
 def _search_for_tag(facts: Facts) -> tuple[Callable[[str], object] | None, str]:
-    """Returns a test for a text, or None if any text may have the tag; and what a hit means."""
+    """Returns a function that finds the image's tag in a text, and the message for a match. The
+    function is None if any text might contain the tag by chance."""
     tag = tag_of(facts.app.image)
     if not RELEASE_TAG.fullmatch(tag):
         return None, ""

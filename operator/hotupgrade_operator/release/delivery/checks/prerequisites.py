@@ -1,7 +1,7 @@
 """Names what a workload and its HotUpgrade still lack for a hot upgrade, with the YAML to add.
 
-Each of these would otherwise show only after the one before it is mended. The warnings of an apply
-and the condition Ready name them together.
+Otherwise a user would learn of each missing item only after fixing the one before. The warnings of
+an apply and the condition Ready name all of them together.
 """
 
 from collections.abc import Iterator

@@ -64,14 +64,15 @@ from hotupgrade_operator.release.pods.rollout_state import (
 @dataclass(frozen=True)
 class Check:
     find: Callable[[Facts], Iterable[Finding]]
-    id: Id | None  # None: it only warns
-    reported_as: Report | None = None  # None: it is about one release, or the user's wish
+    id: Id | None  # None: the check only warns
+    # None: not reported, as it concerns one release or a user's choice.
+    reported_as: Report | None = None
     reason: FallbackReason = FallbackReason.REQUIRES_RESTART
     excludes: frozenset[Way] = HOT
 
 
 def _check_from_fact(why: Callable[[Facts], str]) -> Callable[[Facts], Iterable[Finding]]:
-    """Makes a check of a fact that is its own message."""
+    """Makes a check from a fact whose value is the message."""
     return lambda facts: [Finding("", why(facts))] if why(facts) else []
 
 
@@ -81,7 +82,7 @@ _overlap_check = partial(Check, reported_as=Report.OVERLAP, reason=FallbackReaso
 _stop_check = partial(_overlap_check, excludes=STOPPING)
 _node_check = partial(Check, reported_as=Report.NODES, reason=FallbackReason.NOT_CAPABLE)
 _hook_check = partial(Check, reported_as=Report.PRE_STOP_HOOKS)
-# One of these makes the old process stop first.
+# A finding of any of these checks makes the old process stop first.
 STOP_FIRST_CHECKS = (
     _overlap_check(overlap_checks.recreate, Id.RECREATE),
     Check(
@@ -209,7 +210,7 @@ POD_CHECKS: dict[
 }
 
 
-@lru_cache(maxsize=16)  # few reconciles of a release have other facts than the one before
+@lru_cache(maxsize=16)  # the facts rarely change between the reconciles of a release
 def delivery(facts: Facts) -> Delivery:
     """A reconcile chooses the way once, in wanted/find.py, and reads `wanted.delivery`."""
     is_whole, of_overlap = facts.scope is OciScope.IMAGE, _run_checks(facts, STOP_FIRST_CHECKS)
@@ -247,7 +248,7 @@ def forecast(
     refused: Cause = NO_CAUSE,
     no_signal: str = "",
 ) -> CheckResults:
-    """Finds what would keep a new image from coming hot, before any pod has pulled it."""
+    """Finds what would prevent a hot upgrade to a new image, before any pod has pulled it."""
     return delivery(Facts.of_reconcile(seen, spec, scope, refused, no_signal))
 
 
@@ -264,7 +265,7 @@ def _as_admitted(obstacle: Obstacle) -> Obstacle:
 
 
 def _with_reason(obstacle: Obstacle, reasons: tuple[Obstacle, ...]) -> Obstacle:
-    """An obstacle to a stop also says why one is needed."""
+    """Adds to an obstacle to stopping first why the app must stop first."""
     if obstacle.reason is not FallbackReason.NO_OVERLAP:
         return obstacle
     message = f"{obstacle.finding.message} ({reasons[0].finding.fact})"
@@ -288,8 +289,9 @@ def is_gated(spec: HotUpgradeSpec) -> bool:
 
 
 def _can_replace_pods(facts: Facts, *, keeps_data: bool) -> bool:
-    """The workload must allow two versions, and only a StatefulSet tells which data a version has
-    had."""
+    """Returns whether the operator can replace single pods during a hold. The workload must allow
+    two versions at a time. If the app keeps data, it must be a StatefulSet, because only there do
+    the pods' names show which data a version has touched."""
     kind = facts.rules.kind
     if not facts.spec.strategy.may_roll or facts.rules.recreates:
         return False
@@ -334,7 +336,7 @@ def pod_obstacles(wanted: Wanted, rollout_states: RolloutStates) -> Obstacles:
     did_harm = any(map(killed_for_memory, rollout_states.at(RolloutState.FAILED)))
     if len(failed) < wanted.spec.strategy.fallback_after and not did_harm:
         return found
-    return {pod.name: found.get(pod.name, counted) for pod, _ in left}  # it would fail there too
+    return {pod.name: found.get(pod.name, counted) for pod, _ in left}  # the others would fail too
 
 
 def next_obstacle(spec: HotUpgradeSpec, pod: AssessedPod) -> Obstacle | None:

@@ -1,7 +1,7 @@
-"""Checks what only a new pod would get, so that a hot upgrade would leave it out.
+"""Finds what only a new pod would get, and a hot upgrade would therefore leave out.
 
-The HotUpgrade or its workload may ask for that. Or the cluster gives it: other webhooks, policies,
-owners and nodes.
+The HotUpgrade or its workload may ask for such a thing. Or it comes from the cluster: from other
+webhooks, policies, owners and nodes.
 """
 
 from collections.abc import Iterator
@@ -26,14 +26,16 @@ SET_SCOPE = (
     "add `scope: Image`, which needs images.whole in the chart; or `scope: Path`, if the app never "
     "reads its own files by an absolute path"
 )
-# OpenTelemetry's tracers and Beyla have a variable that ends so: a path, or a glob for one.
+# OpenTelemetry's tracers and Beyla have a variable with this suffix. Its value is a path, or a glob
+# for a path.
 TRACED_PROGRAM = "_AUTO_TARGET_EXE"
 MIN_KERNEL, MIN_KERNEL_FOR_STOP = (5, 10), (5, 19)  # versions of Linux
 MAX_FIELDS = 3
 
 
 def folder(facts: Facts) -> Iterator[Finding]:
-    """It only warns: a release may turn out to be one file, or to bring pods with a twin."""
+    """A folder causes only a warning: a release may turn out to change one file, or to create pods
+    with a twin."""
     if facts.spec.is_folder:
         why = "is not set, so a release of the app's folder replaces these pods"
         yield Finding(SCOPE_FIELD, why, SET_SCOPE, warning=True)
@@ -67,7 +69,8 @@ def changed_unknown_fields(facts: Facts) -> Iterator[Finding]:
 
 
 def present_unknown_fields(facts: Facts) -> Iterator[Finding]:
-    """These only warn, because a later Kubernetes may give every workload such a field."""
+    """Unknown fields cause only a warning, because a later Kubernetes may give every workload such
+    a field."""
     for name in sorted(facts.workload.fields.difference(FIELDS)):
         why = "is not known to this release of hotupgrade, so a hot upgrade may not honour it"
         yield Finding(name, why, "check its spelling, or upgrade hotupgrade", warning=True)
@@ -115,7 +118,7 @@ def prepared_files(facts: Facts) -> Iterator[Finding]:
 
 
 def other_containers(facts: Facts) -> Iterator[Finding]:
-    """See admission/injection/other_containers.py. A release that 0.5.0 has begun hot goes on."""
+    """See admission/injection/other_containers.py. A hot upgrade that 0.5.0 has begun continues."""
     app, every = facts.app, (*facts.pod.init_containers, *facts.pod.containers)
     same = [c for c in every if app.image and c.image == app.image and c.name != app.name]
     is_followed = facts.changes_image or follows_workload(facts.spec.artifact)
@@ -169,13 +172,15 @@ def second_container(facts: Facts) -> Iterator[Finding]:
 
 
 def suspended_injection(facts: Facts) -> Iterator[Finding]:
-    """Pods that have begun a release must be able to end it, or to go back."""
+    """A release that has begun is exempt, because its pods must be able to finish it or to roll
+    back."""
     if facts.no_injection and not facts.begun:
         yield Finding("", f"new pods get no launcher, because {facts.no_injection}")
 
 
 def added_at_start(facts: Facts) -> Iterator[Finding]:
-    """What another webhook adds to a new pod may fetch a secret that has changed since."""
+    """Finds a wrapper or an init container that another webhook adds. In a new pod, it may fetch a
+    secret that has changed since the running pods started."""
     for pod in facts.admission.pods:
         spec = pod.as_workload.spec
         if pod.is_wrapped:

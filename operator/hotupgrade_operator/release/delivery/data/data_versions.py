@@ -45,14 +45,16 @@ from hotupgrade_operator.release.pods.rollout_state import (
 
 @dataclass(frozen=True)
 class DataVersions:
-    """The constructor takes a Wanted whose memory `of` has brought up to date."""
+    """The record of touched data in a plan. The constructor needs a Wanted whose memory `of` has
+    already brought up to date."""
 
     wanted: Wanted
 
     @classmethod
     def of(cls, wanted: Wanted) -> Self:
         """A pod may get a version without a permit: by a restore, a rolling update or a missed
-        webhook. That must count before a failure is judged, or the old version would follow."""
+        webhook. The record must include such a pod before a failure is judged, or a rollback would
+        start the old version on its data."""
         data, target = cls(wanted)._with_overtaken_pods()._with_fallback(), wanted.target
         if wanted.memory.has_stable_program(target.revision):
             return data
@@ -109,7 +111,7 @@ class DataVersions:
         return data._with_pods(target, names)
 
     def without_record(self) -> Self:
-        """Call this only if the stable version may safely start in every pod."""
+        """Clears the record. Call this only if the stable version may safely start in every pod."""
         return self._with_record(UNTOUCHED)
 
     def allowed_to_go_back(self) -> Self:
@@ -121,7 +123,7 @@ class DataVersions:
         self, partial_plan: PartialPlan, *, goes_back: bool
     ) -> tuple[StoreVersion, ...]:
         """Returns what a held workload must store before these actions. Once a version can touch
-        the data, Kubernetes must create no pod with the one before."""
+        the data, Kubernetes must create no pod with the previous version."""
         hold, stored = self.wanted.seen.workload.hold, self.wanted.seen.memory
         is_changed = self.touched != hold.touched
         if partial_plan.starts_rolling_update or not (
@@ -151,7 +153,7 @@ class DataVersions:
         if not self.touched.revision or wanted.delivery.goes_back:
             return False
         if not {pod.name for pod in wanted.pods}.issuperset(self.touched.pods):
-            return True  # its claim outlasts a scale-down
+            return True  # a missing pod's claim outlasts a scale-down
         rollout_states = find_rollback_states(wanted)
         counted = wanted.seen.workload.replicas or 1
         if wanted.delivery.rules.is_ordered:
@@ -194,8 +196,9 @@ class DataVersions:
         return is_held and pod.runs_own_program and pod.origin in wanted.overtaken_images
 
     def _with_overtaken_pods(self) -> Self:
-        """Their successors would otherwise open the data with the good image, and nothing would
-        replace them if they crash. This cannot wait until the next image is pulled."""
+        """Records the pods that have an overtaken image. Their replacements would otherwise open
+        the data with the good image, and nothing would replace the pods if they crash. This cannot
+        wait until the next image is pulled."""
         wanted, touched = self.wanted, self.touched
         pods = [pod for pod in wanted.pods if self._has_overtaken_image(pod)]
         names = {pod.name for pod in pods if not touched.includes(pod.name)}
@@ -214,7 +217,7 @@ class DataVersions:
 
     def _with_fallback(self) -> Self:
         """In a fallback, every new pod starts its version, whatever the template is by then. A pod
-        may come and go between two reconciles, so each one that is missing counts."""
+        may come and go between two reconciles, so each missing pod counts too."""
         version = from_history(self.memory, self.memory.fallback_revision)
         if not version.is_named or self.memory.has_stable_program(version.revision):
             return self
@@ -247,8 +250,8 @@ class DataVersions:
 
 
 def is_outdated(wanted: Wanted, pod: AssessedPod, target: Target) -> bool:
-    """Returns whether the target is the pod's first image, which is older than its data. That is so
-    if a rolling update takes over from a hot upgrade."""
+    """Returns whether the target is the pod's first image, which is older than its data. This
+    happens if a rolling update takes over from a hot upgrade."""
     is_left = wanted.release is Release.LEFT_TO_WORKLOAD
     is_other = program_of(pod.committed_revision) != program_of(target.revision)
     return is_left and is_other and wanted.delivery.keeps_data and pod.origin != wanted.app.image
@@ -265,7 +268,7 @@ def _missing_pods(wanted: Wanted) -> set[str]:
 
 
 def _pods_that_stop(actions: Iterable[Action]) -> set[str]:
-    """Names the pods whose process these actions end."""
+    """Names the pods whose process these actions stop."""
     names = set[str]()
     for each in actions:
         if isinstance(each, ReplacePods):

@@ -4,17 +4,18 @@ That depends on spec.handoff.goBack. Auto goes back unless the previous version 
 data, or the template cannot be read (`goes_back` in delivery/checks/overlap_checks.py).
 
 If the app goes back, the agent starts the previous version by itself, in a recovery (the agent's
-upgrade/stop_first.py). With Recreate and several pods, the operator takes all back together. The
-release is rolled back, unless `is_undecided` still waits to see whether the previous version
-starts: if that fails too, the pod may be at fault.
+upgrade/stop_first.py). With Recreate and several pods, the operator rolls all pods back together.
+The release is rolled back, unless `is_undecided` still waits to see whether the previous version
+starts: if that version fails too, the pod may be at fault.
 
 Otherwise the pod keeps the new version, because the previous one must not return to migrated data.
 No further pod may stop meanwhile.
 
     the agent tries again --> it keeps failing: a fresh pod --> that fails too: the release halts
 
-The kubelet goes on trying. Whenever the version becomes healthy, the release goes on. A pod stays
-with HotOnly, and outside a hold: the operator may not delete it then.
+The kubelet keeps restarting the container. Whenever the version becomes healthy, the release
+continues. With HotOnly, and outside a hold, the operator may not delete the pod, so it gets no
+fresh pod.
 """
 
 from datetime import datetime
@@ -46,7 +47,7 @@ SERVING_STATES = (PodState.FLIPPING, PodState.WATCHING, PodState.COMMITTING)
 
 
 def is_undecided(wanted: Wanted, pod: AssessedPod) -> bool:
-    """Returns whether it is still open if the version is to blame for this pod's failed upgrade."""
+    """Returns whether it is not yet known if the version caused this pod's failed upgrade."""
     recovery = pod.recovery
     if recovery is None or pod.stop is None:
         return False
@@ -65,7 +66,8 @@ def is_undecided(wanted: Wanted, pod: AssessedPod) -> bool:
 
 
 def persistent_start_problem(wanted: Wanted, pod: AssessedPod) -> str:
-    """Returns why the version does not start in a pod that stays; empty if it still may."""
+    """Returns why the version does not start in a pod that stays; empty if the version may still
+    start."""
     has_version = _has_target(wanted, pod) and wanted.memory.touched.includes(pod.name)
     if pod.ready or pod.is_shutting_down or not has_version:
         return ""
@@ -79,7 +81,8 @@ def replacements(wanted: Wanted, *, goes_back: bool, rolls: bool) -> list[Replac
     """Chooses the failed pods to delete. With `goes_back`, new pods get the good version. With
     `rolls`, this plan ends the hold."""
     pods = {pod.name: pod for pod in _failed_pods(wanted, goes_back, rolls)}
-    # These never start again, so no strategy keeps them. A rollout replaces other workloads' pods.
+    # Pods that await replacement never start again, so they are deleted with any strategy. In a
+    # workload other than a StatefulSet, a rolling update replaces them.
     if wanted.seen.workload.hold.record and (wanted.kind.is_ordered or not rolls):
         pods |= {pod.name: pod for pod in wanted.live_pods if pod.awaits_replacement}
     return [ReplacePods(tuple(pods.values()))] if pods else []
@@ -111,8 +114,9 @@ def _failed_pods(wanted: Wanted, goes_back: bool, rolls: bool) -> list[AssessedP
 
 
 def may_be_down(pod: PodObservation, touched: TouchedData, upgraded_at: str) -> bool:
-    """A pod that was alone stays ready while its clients wait, so only its agent can tell that it
-    is down. Returns whether this is such a pod, and its agent does not respond."""
+    """Returns whether the pod may be down although it is ready. The only pod of a workload stays
+    ready while its clients wait, so only its agent can tell that it is down. This applies if that
+    agent does not respond."""
     has_stayed_ready = pod.ready and not is_before(upgraded_at, pod.ready_since)
     return pod.is_live and pod.agent is None and touched.pods == [pod.name] and has_stayed_ready
 
@@ -134,7 +138,7 @@ def resume_after_halt(wanted: Wanted) -> Memory:
 
 
 def halted_template(wanted: Wanted) -> str:
-    """Returns status.haltedTemplate. It stays until an edit can reach the pods."""
+    """Returns status.haltedTemplate. The value stays until an edit can reach the pods."""
     is_edited = _is_edited(wanted)
     return wanted.memory.halted_template if is_edited else wanted.seen.workload.template_digest
 
@@ -154,8 +158,8 @@ def pods_that_block_edit(wanted: Wanted) -> list[str]:
 
 
 def _awaits_deletion(wanted: Wanted, failed: HistoryEntry) -> bool:
-    """A StatefulSet applies no edit until a person deletes its broken pod. One that was created
-    between the failure and the edit lacks that too, and may hang without a crash."""
+    """A StatefulSet applies no edit until a person deletes its broken pod. A pod that was created
+    between the failure and the edit also lacks the edit, and may hang without a crash."""
     return any(
         pod.created <= failed.time or pod.keeps_crashing or _lacks_edit(wanted, pod)
         for pod in _awaited_pods(wanted)
@@ -163,7 +167,7 @@ def _awaits_deletion(wanted: Wanted, failed: HistoryEntry) -> bool:
 
 
 def _awaited_pods(wanted: Wanted) -> list[AssessedPod]:
-    """Returns the pods that keep a StatefulSet from replacing any."""
+    """Returns the pods that keep a StatefulSet from replacing any pod."""
     pods = wanted.active_pods if wanted.kind.is_ordered else ()
     return [pod for pod in pods if pod.is_down or not pod.ready]
 
@@ -173,10 +177,11 @@ def _lacks_edit(wanted: Wanted, pod: AssessedPod) -> bool:
 
 
 def _has_recovered(pod: AssessedPod, failed: HistoryEntry, now: datetime) -> bool:
-    """Returns whether a ready pod is over its failure. The kubelet may not have noticed that."""
+    """Returns whether a ready pod has recovered from its failure. Readiness alone is not enough,
+    because the kubelet may never have noticed the failure."""
     if pod.recovery is not None:
         return pod.recovery.state in SERVING_STATES
-    if not pod.injected:  # it has missed the webhook, so only the kubelet can tell
+    if not pod.injected:  # the pod has no agent, so only the kubelet can tell
         return pod.ready_since > failed.time
     is_old = seconds_since(failed.time, now) >= 2 * GRACE_SECONDS
     is_over = pod.name == failed.pod and (is_old or pod.state is PodState.COMMITTED)
@@ -196,7 +201,7 @@ def _needs_fresh_pod(wanted: Wanted, pod: AssessedPod) -> bool:
 
 def _app_may_run(pod: AssessedPod) -> bool:
     """The kubelet reports a container's start only after its postStart hook. So only the agent can
-    tell that it does not run, and a silent agent tells nothing."""
+    tell that the app does not run. If the agent does not respond, the app may be running."""
     if pod.injected and pod.runs and pod.agent is None:
         return True
     launchers = pod.agent.launchers if pod.agent else None
@@ -204,8 +209,8 @@ def _app_may_run(pod: AssessedPod) -> bool:
 
 
 def _awaits_restart_by_image(pod: AssessedPod) -> bool:
-    """Returns whether a recovery is about to start the crashed container. It gives the image a new
-    name, which ends the kubelet's back-off."""
+    """Returns whether a recovery is about to start the crashed container. The recovery gives the
+    image a new name, which ends the kubelet's back-off."""
     twin, recovery = pod.twin, pod.recovery
     if twin is None or recovery is None or recovery.awaits is None:
         return False
@@ -217,7 +222,8 @@ def _awaits_restart_by_image(pod: AssessedPod) -> bool:
 
 
 def _can_replace(wanted: Wanted, pod: AssessedPod) -> bool:
-    """Returns whether its successor would have the present template, which this pod lacks."""
+    """Returns whether the pod's replacement would have the present template, which this pod
+    lacks."""
     hold, is_undone = wanted.seen.workload.hold, wanted.release is Release.UNDO
     may_delete = hold.record is not None and not hold.is_edited and wanted.spec.strategy.may_roll
     is_touched = DataVersions(wanted).has_touched(pod)
@@ -229,7 +235,7 @@ def _has_target(wanted: Wanted, pod: AssessedPod) -> bool:
 
 
 def _is_fresh(wanted: Wanted, pod: AssessedPod) -> bool:
-    """Returns whether it was created with the template."""
+    """Returns whether the pod was created from the present template."""
     hold = wanted.seen.workload.hold
     if hold.is_edited or not wanted.image_of_hold or pod.origin != wanted.image_of_hold:
         return False
@@ -248,8 +254,8 @@ def _keeps_failing(wanted: Wanted, pod: AssessedPod) -> bool:
 
 
 def _is_failing_and_deletable(wanted: Wanted, pod: AssessedPod) -> bool:
-    """Returns whether it keeps failing, and may be deleted. A ReplicaSet starts the successor at
-    once, so no process may have the data open."""
+    """Returns whether the pod keeps failing, and may be deleted. A ReplicaSet starts the successor
+    at once, so no process may have the data open."""
     backs_off = pod.recovery is not None and pod.recovery.state in BACK_OFF_STATES
     return _keeps_failing(wanted, pod) and (backs_off or not wanted.kind.starts_successor_at_once)
 

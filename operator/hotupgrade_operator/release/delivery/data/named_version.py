@@ -32,7 +32,8 @@ def data_revision(wanted: Wanted) -> str:
 
 
 def unrecorded_revision(wanted: Wanted) -> str:
-    """Returns the named version that only the status has. The same policy guards that."""
+    """Returns the named version that only the status has. admission-data.yaml guards this version
+    too."""
     revision, record = needed_revision(wanted), wanted.seen.workload.data_version
     is_known = from_history(wanted.memory, revision).artifact is not None
     return revision if is_known and not (record and record.has(program_of(revision))) else ""
@@ -63,10 +64,11 @@ def version_to_restore(wanted: Wanted, revision: str) -> BootConfig | None:
 
 
 def version_to_publish(wanted: Wanted, pod: AssessedPod, revision: str) -> str | None:
-    """Corrects the annotation of objects/records/running.py after a rollback or an upgrade
-    side by side, which have no permit to stop. Adds it to a pod that has got its version at its
-    creation, or from an earlier release. Empty: it is removed. None: it stays, also if the
-    status does not know the pod's revision."""
+    """Returns the new value of the pod's named-version annotation (objects/records/running.py). The
+    annotation needs a correction after a rollback or a side-by-side upgrade, because neither has a
+    permit to stop. It is missing in a pod that got its version at its creation, or from an earlier
+    release of hotupgrade. "" removes the annotation. None leaves it unchanged, as when the status
+    does not know the pod's revision."""
     annotated = running.read_version(pod.named_version) if pod.named_version else None
     may_have_data = program_of(revision), program_of(wanted.memory.touched.revision)
     if pod.is_stopping_first or (annotated and annotated.revision in may_have_data):

@@ -1,7 +1,7 @@
 """Decides how a new version gets into running pods.
 
-The scope says how its files arrive. A pod keeps the way that it began, so the plan asks the modules
-of both scopes, and each acts only on its own pods.
+The scope says how the version's files get into a pod. A pod keeps the way with which it began, so
+the plan asks the modules of both scopes, and each acts only on its own pods.
 
 image_copy.py    scope Path: a second process in the app's container
 whole_image.py   scope Image: a second container runs that process, or only keeps the sockets

@@ -1,8 +1,8 @@
 """Decides which container pulls and tries an image, before the app depends on it.
 
-That one is ephemeral, or in a pod of its own. So the app's pod stays ready if the image cannot
-start. The pod of an app that stops first gets no ephemeral container, because the API server
-refuses to restore such a pod.
+The container is an ephemeral one, or runs in a pod of its own. So the app's pod stays ready if the
+image cannot start. The pod of an app that stops first gets no ephemeral container, because the API
+server refuses to restore such a pod.
 """
 
 import hashlib
@@ -64,8 +64,8 @@ class Image:
 def resolve(
     seen: Observation, release: Release, spec: HotUpgradeSpec, source: OciSource
 ) -> Resolution:
-    """Finds the digest of a whole image. One that cannot start is accepted, and then fails in a pod
-    as any bad version does."""
+    """Finds the digest of a whole image. An image that cannot start is accepted, and then fails in
+    a pod as any bad version does."""
     known, ref = seen.memory.image, source.ref
     if is_resolved(source, known) and known.refused:
         return Resolved(known)
@@ -94,7 +94,7 @@ def no_digest(ref: str) -> Cause:
 
 
 def actions(wanted: Wanted) -> Sequence[AddImageContainer | CheckImage]:
-    """Resolves the tag in one pod. With earlyStart, all pods resolve that of a whole image, and
+    """Resolves the tag in one pod. With earlyStart, all pods resolve the tag of a whole image, and
     then need no other check."""
     check = wanted.resolution.check if isinstance(wanted.resolution, Unresolved) else None
     if check is None:
@@ -109,9 +109,9 @@ def actions(wanted: Wanted) -> Sequence[AddImageContainer | CheckImage]:
 
 
 def choose_pod(pods: list[AssessedPod], name: str, helper: str = "") -> list[AssessedPod]:
-    """Chooses the pod for the container with this name, unless one has it. That needs the
-    launcher's file, not one that responds: the image may be the fix for an app that crashes. The
-    best pod has the container `helper` already."""
+    """Chooses the pod for the container with this name, unless a pod already has it. The container
+    needs only the launcher's executable, and not a launcher that responds, because the image may be
+    the fix for an app that crashes. A pod that already has the container `helper` is preferred."""
     if any(pod.image_container(name) for pod in pods):
         return []
     able = (pod for pod in pods if _has_launcher_file(pod) and not pod.image_container_error)
@@ -127,8 +127,9 @@ def _has_launcher_file(pod: AssessedPod) -> bool:
 def last_check(
     pod: PodObservation, progress: Progress, image: Image, now: datetime
 ) -> ImageContainer | None:
-    """Returns the upgrade's own check, or a recent one of the same image; None if it needs one. For
-    a stop, that must be the one that resolved the tag, and have just passed."""
+    """Returns the upgrade's own check, or a recent one of the same image; None if the upgrade still
+    needs a check. Before a stop, the recent check must be the one that resolved the tag, and it
+    must have just passed."""
     if progress.stop_first is None:
         return pod.image_container(check_name(image.ref, progress.id)) or _recent_check(
             pod, image, now
@@ -147,7 +148,7 @@ def _recent_check(pod: PodObservation, image: Image, now: datetime) -> ImageCont
 
 
 def check_name(ref: str, retry_key: str) -> str:
-    """`ref` is the image as the workload names it. Another occasion gets another container."""
+    """`ref` is the image as the workload names it. A new `retry_key` leads to a new container."""
     return f"{PREFIX}fits-{_short_digest(ref)}-{_short_digest(retry_key) if retry_key else ''}"
 
 
@@ -186,8 +187,9 @@ def has_check_pods(seen: Observation, planned: Iterable[Action]) -> bool:
 
 
 def unused_checks(wanted: Wanted) -> list[str]:
-    """Names the check pods to delete. One that has ended keeps its result, and keeps its image on
-    the node. One that has expired or was interrupted is created again."""
+    """Names the check pods to delete. A finished check pod stays while it is needed, because it
+    keeps its result, and keeps its image on the node. A pod that has expired or was interrupted is
+    deleted, and then created again."""
     pods = {pod.uid: pod for pod in wanted.pods} if wanted.seen.check_pods else {}
     return [
         each.metadata.name
@@ -215,7 +217,8 @@ def has_other_image(pod: PodObservation, target: Target) -> bool:
 
 
 def unique_name(ref: str, digest: str, retry_key: str) -> str:
-    """The kubelet's back-off is by the image's name, and it ignores the tag beside a digest."""
+    """Returns a new name for the same image. The kubelet tracks its back-off by the image's name,
+    and ignores the tag if there is a digest."""
     return f"{repository_of(ref)}:hotupgrade-{_short_digest(retry_key)}@{digest}"
 
 

@@ -1,12 +1,12 @@
 """Decides which files of an image a pod gets for a process in the app's own container, and how.
 
 A hot upgrade replaces one file or folder. All other files stay those of the pod's first image. So
-one pod of each first image compares that with a followed image, and reports the path that contains
-the differences. If there is none, a rolling update brings the image.
+for each first image, one pod compares that image with the followed image, and reports the path that
+contains all differences. If there is no such path, a rolling update delivers the image.
 
-The agent fetches its files. Those of a container image are copied by an ephemeral container with
-that image, and the agent waits for the copy. It starts beside the comparison if the path is known
-from the spec or from the last release.
+The agent itself fetches files from a server. The files of a container image are copied by an
+ephemeral container with that image, and the agent waits for the copy. The copy starts during the
+comparison if the path is known from the spec or from the last release.
 """
 
 import hashlib
@@ -69,7 +69,7 @@ STARTING_STATES = (PodState.STAGED, PodState.STARTING, PodState.PROBING)
 
 @dataclass(frozen=True)
 class _Match:
-    """The path that brings the image into the pods with this first image."""
+    """The path whose copy upgrades the pods with this first image to the new image."""
 
     first_image: str
     image: str  # as the node reports it
@@ -110,12 +110,13 @@ def with_copiers(wanted: Wanted, target: Target, commands: list[Action]) -> list
 
 
 def inspection_waits(wanted: Wanted, planned: Sequence[Action]) -> bool:
-    """Returns whether a pod that reports only a stop signal starts after the copies and the new
-    processes. It would delay them on its node, and its result is needed later."""
+    """Returns whether an inspection that reports only a stop signal waits until the copies and the
+    new processes have started. The inspection's pod would delay them on its node, and its result is
+    not needed until later."""
     if not wanted.images.open or wanted.images.awaits_command:
         return False
     starts = any(isinstance(each, StartUpgrade) for each in planned)
-    # Without a stop, the pod waits for nobody on the way to its second process.
+    # Unless it stops first, a pod starts its second process without waiting for a command.
     busy = (
         p
         for p in wanted.pods
@@ -125,8 +126,9 @@ def inspection_waits(wanted: Wanted, planned: Sequence[Action]) -> bool:
 
 
 def actions(wanted: Wanted, rollout_states: RolloutStates) -> Iterator[AddImageContainer]:
-    """Adds a comparison to one pod of each first image, unless one has it already. The best pod has
-    the listing from an earlier upgrade. Then adds the copies that agents wait for."""
+    """Adds a comparison to one pod of each first image, unless one has it already. A pod that has
+    the file list from an earlier upgrade is preferred. Then adds the copies that agents wait
+    for."""
     for each in () if isinstance(wanted.resolution, Invalid) else wanted.resolution.comparisons:
         pods = [p for p in wanted.live_pods if p.injected and p.first_image_key == each.first_image]
         for pod in image_check.choose_pod(pods, each.container, each.lister):
@@ -139,8 +141,8 @@ def _early_copiers(wanted: Wanted) -> Iterator[AddImageContainer]:
     """Lets all pods copy the likely path while one compares the image. If another path is found,
     the copy is removed unused.
 
-    They wait until one node has pulled the image. Then its digest is known, and a wrong tag does
-    not leave each pod with a container that tries to pull it for ever.
+    The pods wait until one node has pulled the image. Then its digest is known, and a wrong tag
+    does not leave each pod with a container that tries to pull it for ever.
     """
     waits, spec = wanted.resolution, wanted.spec
     if not (isinstance(waits, Pulling) and waits.comparisons and spec.artifact):
@@ -168,7 +170,7 @@ def _can_copy_early(pod: AssessedPod, max_bytes: int) -> bool:
 
 
 def _copiers(wanted: Wanted, rollout_states: RolloutStates) -> Iterator[AddImageContainer]:
-    """Adds a container to each pod whose agent waits for a copy that none makes yet."""
+    """Adds a container to each pod whose agent waits for a copy that no container is making yet."""
     for pod in rollout_states.present:
         progress = pod.upgrade_in(PodState.FETCHING)
         if progress is None or pod.image_container_error:
@@ -182,8 +184,8 @@ def _copiers(wanted: Wanted, rollout_states: RolloutStates) -> Iterator[AddImage
 
 
 def copy_problem(wanted: Wanted, pod: AssessedPod) -> str:
-    """Returns why the pod does not get the copy that its agent waits for; empty if it still may. An
-    agent does not wait any longer if the container could tell it the reason."""
+    """Returns why the pod does not get the copy that its agent waits for; empty if the copy may
+    still come. An agent stops waiting by itself if the container was able to tell it the reason."""
     progress = pod.upgrade_in(PodState.FETCHING)
     if progress is None or wanted.now.timestamp() - progress.started_at < PULL_SECONDS:
         return ""
@@ -208,8 +210,8 @@ def _copier(
 
 
 def _is_older(container: ImageContainer, progress: Progress) -> bool:
-    """Returns whether it ended before this upgrade began. Its copy may have been removed since. The
-    kubelet reports whole seconds."""
+    """Returns whether the container exited before this upgrade began. Its copy may have been
+    removed since. The kubelet reports whole seconds."""
     if not container.finished_at:
         return False
     began = datetime.fromtimestamp(progress.started_at, tz=UTC)
@@ -219,7 +221,7 @@ def _is_older(container: ImageContainer, progress: Progress) -> bool:
 def _compare(
     seen: Observation, spec: HotUpgradeSpec, source: OciSource
 ) -> Resolved | Pulling | Unavailable:
-    """Resolves the followed image, which `source` names, and the path that brings it."""
+    """Resolves the followed image, which `source` names, and the path to copy from it."""
     known, replaces = seen.memory.image, spec.artifact.replaces if spec.artifact else ""
     path = source.path or (replaces if replaces.startswith("/") else "")
     asked = AppContainer(path=path, replaces=replaces, only_file=spec.handoff.signal is not None)
@@ -235,8 +237,8 @@ def _compare(
 def _compare_all(
     seen: Observation, ref: str, asked: AppContainer
 ) -> Resolved | Pulling | Unavailable:
-    """All first images are compared at once, and the widest path is brought. Pods that are not
-    ready are not waited for: their node may be gone."""
+    """Compares all first images at once, and chooses the widest path. It does not wait for unready
+    pods, because their node may be gone."""
     able = _usable_pods(seen.pods)
     pods = [pod for pod in able if not _runs_own_image(pod, ref)] or able
     # A tag may have moved since an earlier upgrade to it.
@@ -270,7 +272,8 @@ def _compare_all(
 def _compare_others(
     seen: Observation, spec: HotUpgradeSpec, known: ResolvedImage, asked: AppContainer
 ) -> Resolved:
-    """Compares pods that came after the path was chosen, or found another. They wait for that."""
+    """Compares the pods that were created after the path was chosen, or that found another path.
+    Their upgrades wait for this comparison."""
     if known.refused:
         return Resolved(known)
     revision = revision_of(with_digest(spec.artifact, known))
@@ -303,8 +306,8 @@ def _runs_own_image(pod: PodObservation, ref: str) -> bool:
 def _results(
     seen: Observation, pods: list[PodObservation], ref: str, asked: AppContainer, retry_key: str
 ) -> tuple[list[_Match], list[Comparison], list[Cause]]:
-    """Compares each first image. Returns the matches, the comparisons without one, and why those
-    have failed that did. Another `retry_key` gets new containers."""
+    """Compares each first image. Returns the matches, the comparisons that have no match, and the
+    causes of those that have failed. A new `retry_key` leads to new containers."""
     matches, others, causes = list[_Match](), list[Comparison](), list[Cause]()
     able = _usable_pods(seen.pods) if pods else []
     for first_image in sorted({pod.first_image_key for pod in pods}):

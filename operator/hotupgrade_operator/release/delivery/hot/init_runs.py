@@ -1,7 +1,7 @@
 """Runs the init containers that have the app's image again, for every hot way.
 
-hotupgrade_api/init_run.py has the order. They also get the new image in the pod's spec,
-because the kubelet runs them again for a new sandbox, such as after a restart of the node.
+hotupgrade_api/init_run.py has the order. The init containers also get the new image in the pod's
+spec, because the kubelet runs them again for a new sandbox, such as after a restart of the node.
 """
 
 from collections.abc import Iterator
@@ -38,7 +38,7 @@ def init_runs_for(wanted: Wanted, pod: AssessedPod, target: Target) -> InitRuns 
         return None
     every = reruns.runs()
     writes = bool(reruns.shared_mounts()) or any(each.changes_data for each in every)
-    # In a pod that is down, those of another version may have run last, or failed.
+    # In a pod that is down, the init containers of another version may have run last, or failed.
     if _has_program(pod, target) and not (pod.is_down and writes):
         return None
     # Pods that a rolling update leaves alone run no earlier migration either.
@@ -60,7 +60,8 @@ def limit_to_first_pod(
     wanted: Wanted, rollout_states: RolloutStates, commands: list[Action]
 ) -> list[Action]:
     """Lets no second pod start the init containers until they have passed in one: a migration may
-    not expect that. Those that wait for the stop follow the order of the stops."""
+    not expect to run twice at the same time. Init containers that run after the stop follow the
+    order of the stops."""
     begun = rollout_states.at(RolloutState.RUNNING, RolloutState.AWAITING_PROMOTION)
     if rollout_states.has(RolloutState.DONE) or any(
         pod.state is not PodState.FETCHING for pod in begun
@@ -77,8 +78,8 @@ def limit_to_first_pod(
 
 
 def with_app_image(wanted: Wanted, action: Action) -> Action:
-    """With a keeper, one write changes their image and the app's. So a new sandbox never runs the
-    migration of one version with the app of another."""
+    """With a keeper, one write changes the image of the init containers and that of the app. So a
+    new sandbox never runs the migration of one version with the app of another."""
     if not (isinstance(action, ChangeImage) and action.pod.record.stop_first):
         return action
     return replace(action, init_containers=tuple(wanted.delivery.reruns.names))
@@ -113,7 +114,8 @@ def _add_containers(wanted: Wanted, pod: AssessedPod) -> list[Action]:
 def _command_of_image(
     wanted: Wanted, init: InitContainer, ref: str, image: str
 ) -> list[str] | None:
-    """Returns no words if the init container has its own, and None until a node has reported."""
+    """Returns the command from the image. It is empty if the init container has its own command,
+    and None until a node has reported the image's."""
     if init.command:
         return []
     config = wanted.images.find(ref, image_digest(image)) or wanted.images.find(ref)
@@ -154,7 +156,8 @@ def _image(wanted: Wanted, pod: AssessedPod, version: Target) -> str:
 
 
 def _is_same(one: str, other: str) -> bool:
-    """An admission rule may change the name."""
+    """Compares two images by their digests if possible, because an admission rule may change the
+    name."""
     return (image_digest(one) or one) == (image_digest(other) or other)
 
 

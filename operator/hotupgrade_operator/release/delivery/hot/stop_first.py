@@ -1,7 +1,7 @@
 """Decides which pod stops next, where the old process must exit before the new one starts.
 hotupgrade_api/stop_first.py has the states in a pod.
 
-The files come as for side by side, or with the twin. This module adds what the workload's
+The files get into a pod as in any hot upgrade. This module adds what the workload's
 controller would do: it chooses the pods that may stop. data_versions.py keeps a version that may
 have changed data from being replaced by an older one.
 
@@ -76,7 +76,8 @@ def in_stop_order(wanted: Wanted, rollout_states: RolloutStates) -> RolloutState
 
 
 def permits(wanted: Wanted, partial_plan: PartialPlan, wave: int) -> list[SetPermit]:
-    """At most `wave` pods may stop at a time. With 0, only those go on that have begun."""
+    """At most `wave` pods may stop at a time. With 0, only the pods that have begun to stop
+    continue."""
     if wanted.delivery.may_overlap:
         return []
     choose = _permits_together if stop_together(wanted) else _permits_one_by_one
@@ -90,7 +91,8 @@ def permits(wanted: Wanted, partial_plan: PartialPlan, wave: int) -> list[SetPer
 
 def peer_reports(wanted: Wanted) -> list[ReportPeers]:
     """A pod in its gap is unready while another one serves, so that Services, disruption budgets
-    and rollouts count it as down. It returns if that one goes: its clients can then wait again."""
+    and rollouts count it as down. The pod becomes ready again if no other pod serves any longer, so
+    that its clients can wait for it."""
     down = [pod for pod in wanted.pods if pod.is_down and pod.agent]
     serve = bool(down) and any(pod.keeps_serving for pod in wanted.pods)
     return [
@@ -157,7 +159,8 @@ def _permits_together(wanted: Wanted, partial_plan: PartialPlan, wave: int) -> d
     if not has_begun and (late or not wave):
         return {}
     have_stopped = all(pod.state is PodState.STOPPED for pod in staged)
-    is_blocked = any(pod.runs for pod in late)  # one that only starts cannot end the gap
+    # A pod that is still starting must not prolong the gap.
+    is_blocked = any(pod.runs for pod in late)
     permit = Permit.START if have_stopped and not is_blocked else Permit.STOP
     return {pod.name: permit for pod in staged if not pod.has_permit(permit)}
 
@@ -174,7 +177,8 @@ def _may_run_another_version(pod: AssessedPod, rollout_state: RolloutState, now:
 
 
 def _is_staged(wanted: Wanted, partial_plan: PartialPlan, pod: AssessedPod) -> bool:
-    """Returns whether its agent may wait for a permit, in an upgrade that the plan does not end."""
+    """Returns whether the pod's agent may be waiting for a permit, in an upgrade that the plan does
+    not end."""
     progress = pod.upgrade_in(*BEFORE_START)
     if progress is None or pod.stop is None or pod.is_shutting_down:
         return False
@@ -187,10 +191,12 @@ def _is_staged(wanted: Wanted, partial_plan: PartialPlan, pod: AssessedPod) -> b
 
 
 def _may_stop_out_of_turn(wanted: Wanted, pod: AssessedPod) -> bool:
-    """An unready pod serves nobody, but a StatefulSet's may still vote. That one may stop only if
-    it was unready before this attempt, with a version that never became stable. Another pod with
-    the stable version first gets time to recover, or a brief fault could stop all pods at once.
-    So does one that has withdrawn: its permit may have come after another pod got the turn."""
+    """Returns whether an unready pod may stop before its turn. Such a pod serves no traffic, but in
+    a StatefulSet it may still vote in a quorum. So a StatefulSet's pod may stop only if it was
+    unready before this attempt, with a version that never became stable. In other workloads, a pod
+    with the stable version first gets time to recover, or a brief fault could stop all pods at
+    once. A pod that has withdrawn gets that time too, because its permit may have arrived after
+    another pod got the turn."""
     if pod.ready:
         return False
     is_unproven = pod.committed_revision != stable_target(wanted.memory, pod).revision
@@ -202,14 +208,15 @@ def _may_stop_out_of_turn(wanted: Wanted, pod: AssessedPod) -> bool:
 def _next_permit(pod: AssessedPod, available: Collection[str], now: datetime) -> Permit:
     """A pod that is still ready has its withdrawal revoked before it stops. Otherwise its agent
     would assume that the pod has left its Services, and let clients reach the new process before
-    that is ready."""
+    the process is ready."""
     if _must_withdraw(pod, available, now):
         return Permit.WITHDRAW
     return Permit.STAGE if pod.ready and pod.has_permit(Permit.WITHDRAW) else Permit.START
 
 
 def _must_withdraw(pod: AssessedPod, available: Collection[str], now: datetime) -> bool:
-    """A pod turns unready first, so that clients go to other pods. An unready one stays so.
+    """A pod turns unready first, so that clients go to other pods. A pod that is already unready is
+    kept unready.
 
     A container that restarts makes the pod unready only for a moment. If the pod stopped then, it
     would be back in its Services during the gap, and the late failure of its probe would reject a

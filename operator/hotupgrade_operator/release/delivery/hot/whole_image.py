@@ -48,13 +48,14 @@ from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.pods.rollout_state import stable_target
 
-MAX_CHECKS = 3  # before the return: an image that has passed once fails only by accident
-FIRST_CHANGE_SECONDS = 30.0  # the other pods wait no longer for the first one: its node may be gone
+# Before the app leaves its twin: an image that has passed once fails only by accident.
+MAX_CHECKS = 3
+FIRST_CHANGE_SECONDS = 30.0  # the longest wait for the first pod, whose node may be gone
 STATUS_SECONDS = 10.0  # after a change, the container's status may be that of its earlier image
 
 
 def actions(wanted: Wanted, partial_plan: PartialPlan) -> list[TwinAction]:
-    """Changes an image in each pod whose agent waits for one, and restores the twins at rest."""
+    """Changes an image in each pod whose agent waits for one, and resets the idle twins."""
     pods = [(pod, pod.twin) for pod in partial_plan.rollout_states.present if pod.twin]
     found, free = list[TwinAction](), _allowed_twin_restarts([twin for _, twin in pods], wanted.now)
     for pod, twin in pods:
@@ -71,9 +72,10 @@ def actions(wanted: Wanted, partial_plan: PartialPlan) -> list[TwinAction]:
 
 
 def order_after_check(wanted: Wanted, command: Action) -> list[Action]:
-    """No image comes before the command: the agent asks for each. But with new configuration, the
-    check comes first. It makes the kubelet update the pod's volumes, which the agent reads as soon
-    as it has the command."""
+    """Orders an upgrade command and the check of its image. Usually the command comes first,
+    because the agent asks for each image. But with new configuration, the check comes first: it
+    makes the kubelet update the pod's volumes, which the agent reads as soon as it has the
+    command."""
     if not isinstance(command, StartUpgrade):
         return [command]
     pod, configuration, target = command.pod, command.configuration, command.target
@@ -91,16 +93,17 @@ def order_after_check(wanted: Wanted, command: Action) -> list[Action]:
 
 
 def reads_settings_itself(wanted: Wanted, pod: PodObservation, target: Target) -> bool:
-    """Returns whether the app's container restarts for the target, and so gets today's values."""
+    """Returns whether the app's container restarts for the target, and so gets the current
+    values."""
     is_release = wanted.release.holds_rollout and target.revision == wanted.target.revision
     return is_release and pod.record.stop_first and image_check.has_other_image(pod, target)
 
 
 def is_checked(wanted: Wanted, pod: PodObservation) -> bool:
-    """A pod may stop if its upgrade needs no other image, or that has passed its check."""
+    """A pod may stop if its upgrade needs no other image, or if that image has passed its check."""
     if (progress := _needs_image(pod)) is None:
         return True
-    # By its tag, because the nodes of other platforms report other digests.
+    # The image is named by its tag, because the nodes of other platforms report other digests.
     image = _image_of(wanted, pod, progress.revision, by_tag=True)
     check = image_check.last_check(pod, progress, image, wanted.now)
     return check is not None and check.passed
@@ -149,8 +152,8 @@ def cpu_requests_to_restore(twin: TwinPod, agent: AgentStatus) -> dict[str, int]
 
 
 def _needs_image(pod: PodObservation) -> Progress | None:
-    """Returns the pod's upgrade if that has not got its image yet. One that stops first needs the
-    check before its agent asks for the image."""
+    """Returns the pod's upgrade if it has not got its image yet. An upgrade that stops first needs
+    the check before its agent asks for the image."""
     progress = pod.open_upgrade if pod.stop else pod.progress
     if pod.twin is None or progress is None:
         return None
@@ -160,7 +163,8 @@ def _needs_image(pod: PodObservation) -> Progress | None:
 
 
 def _image_of(wanted: Wanted, pod: PodObservation, revision: str, *, by_tag: bool = False) -> Image:
-    """It has no `ref` if the revision is not that of a followed image."""
+    """Returns the revision's image. Its `ref` is empty if the revision is not that of a followed
+    image."""
     if program_of(revision) == IMAGE_REVISION:
         return Image(pod.first_image, image_digest(pod.first_image) or pod.image_digest)
     known = wanted.known(revision)
@@ -180,8 +184,8 @@ def _is_wanted(wanted: Wanted, target: Target, pod: AssessedPod, revision: str) 
 
 
 def _allowed_twin_restarts(twins: list[TwinPod], now: datetime) -> int:
-    """Returns how many twins may restart now. One goes first until a pod has shown that it stays
-    ready: Kubernetes does not promise that."""
+    """Returns how many twins may restart now. Only one restarts until a pod has shown that it stays
+    ready meanwhile, because Kubernetes does not promise that."""
     if any(each.stayed_ready for each in twins):
         return len(twins)
     pending = (each.changes.at for each in twins if each.changes.at and not each.has_restarted)
@@ -219,7 +223,8 @@ def _return_actions(
 ) -> list[TwinAction]:
     if (change := return_change(twin, progress, now)) is None:
         return []
-    if change.container.pulls_always:  # so it needs the registry, although the node has the image
+    # The kubelet then needs the registry, even for a cached image.
+    if change.container.pulls_always:
         for number in range(MAX_CHECKS):
             name = check_name(change.image, f"{progress.id} {Role.APP} {number}")
             if (check := pod.image_container(name)) is None:
@@ -275,7 +280,8 @@ def _requests(twin: TwinPod, of_twin: int) -> dict[str, int]:
 
 def _reset_idle_twin(pod: PodObservation, twin: TwinPod, now: datetime) -> list[TwinAction]:
     """Between upgrades, a twin has almost no CPU request, and the image of the app's container. So
-    it gives its CPU back, and gets that image after a rollback. A keeper has neither."""
+    the twin gives its CPU back, and gets that image after a rollback. Neither applies to a
+    keeper."""
     agent = pod.agent
     if agent is None or pod.record.stop_first or not _is_between_upgrades(agent):
         return []

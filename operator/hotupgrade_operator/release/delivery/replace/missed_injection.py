@@ -1,13 +1,13 @@
 """Decides when pods are replaced that missed all or a part of their injection, and which.
 
-They were created before their HotUpgrade, while no operator answered, or while injection was
-suspended. They are replaced between two releases, and no other pod is. Their successors may fare no
-better. Then nothing more is replaced until every pod is injected and ready; status.rollout
-remembers the attempt until then.
+Such pods were created before their HotUpgrade, while no operator responded, or while injection was
+suspended. They are replaced between two releases, and no other pod is replaced. If a replacement
+misses the injection too, nothing more is replaced until every pod is injected and ready;
+status.rollout remembers the attempt until then.
 
 Nobody has asked for new pods now, so `_next_pods` stays within the workload's strategy, and also
-within its PodDisruptionBudgets, which a rolling update ignores. A pod that ends only after its
-successor is available takes nothing from a budget.
+within its PodDisruptionBudgets, which a rolling update ignores. A pod that terminates only after
+its successor is available takes nothing from a budget.
 
 The pods of wrong_image.py are replaced in the same way, whatever spec.missedInjection says.
 While an autoscaler would misread injected pods, those are the ones to replace.
@@ -47,8 +47,9 @@ from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.pods.budget import Budget
 
 TOKEN = "injection."  # noqa: S105  (no secret)
-# The token of single pods is in no template. It goes on with the creation time of the newest pod
-# before the first replacement, and with the UID of the last pod that was to be replaced.
+# The prefix of the token for the replacement of single pods, which is written to no template. It is
+# followed by the creation time of the newest pod before the first replacement, and by the UID of
+# the last pod that was to be replaced.
 SINGLE_PODS = "pods/"
 INSTALL_SECONDS = 600.0  # older pods may be in production, where nobody expects a replacement
 WEBHOOK_SECONDS = 20.0  # an operator reconciles before the API server reaches its webhook
@@ -61,7 +62,8 @@ UNAVAILABLE = "too few pods of the workload are available"
 
 def pods_missing_injection(wanted: Wanted) -> list[tuple[AssessedPod, str]]:
     """Returns the pods that lack something that a new pod gets, each with what that is."""
-    is_alone = any(each.check for each in wanted.delivery.reasons)  # the webhook knows these
+    # The webhook knows these reasons.
+    is_alone = any(each.check for each in wanted.delivery.reasons)
     return [(p, why) for p in wanted.live_pods if (why := _what_is_missing(wanted, p, is_alone))]
 
 
@@ -117,7 +119,7 @@ def replacement_for_check(wanted: Wanted) -> Fallback | None:
 
 def is_successor_overdue(wanted: Wanted) -> bool:
     """Returns whether a replacement has waited for a new pod for progressDeadlineSeconds. That pod
-    may find no node, or a quota may refuse it. Each new pod begins the time again."""
+    may find no node, or a quota may refuse it. Each new pod restarts the timer."""
     last, pods = wanted.memory.rollout, wanted.live_pods
     has_begun = _has_rolled(wanted.seen.workload, last) or _is_of_single_pods(last)
     waits = _is_under_way(wanted) or not all(pod.runs for pod in pods)
@@ -149,8 +151,9 @@ def _why_none_is_next(wanted: Wanted, pods: Sequence[AssessedPod]) -> str:
 
 
 def attachments(wanted: Wanted) -> list[AttachPods]:
-    """Detached pods return to their ReplicaSet when their successors are available. It deletes them
-    then. After the deadline, or for a release, it deletes a successor that is not ready instead."""
+    """Returns detached pods to their ReplicaSet when their replacements are available, so that the
+    ReplicaSet deletes them. They also return after the deadline, or when a release begins; the
+    ReplicaSet then deletes an unready replacement instead."""
     pods = tuple(pod for pod in wanted.pods if is_detached(pod.labels) and not pod.terminating)
     if not pods:
         return []
@@ -173,8 +176,9 @@ def record_replacement(last: Rollout, token: str, now: datetime) -> Rollout:
 
 
 def may_stay(seen: Observation, last: Rollout) -> bool:
-    """Returns whether the operator does what it can for pods without a launcher, so that nobody has
-    to wait for them. They may miss the webhook again, and a budget may keep them for good."""
+    """Returns whether the operator already does what it can about pods without a launcher, so that
+    no release has to wait for them. Their replacements may miss the webhook again, and a
+    PodDisruptionBudget may keep the pods forever."""
     return _has_rolled(seen.workload, last) or _is_of_single_pods(last) or bool(seen.budgets)
 
 
@@ -202,8 +206,8 @@ def _is_of_single_pods(last: Rollout) -> bool:
 
 
 def _newest_before(last: Rollout) -> str:
-    """Returns the newest pod's creation time before the first replacement. It is by the API
-    server's clock, so that the operator's cannot make a successor look older."""
+    """Returns the newest pod's creation time before the first replacement. The time is from the API
+    server's clock, so that the operator's clock cannot make a successor look older."""
     return last.token.split("/")[1]
 
 
@@ -247,7 +251,7 @@ def _has_just_tried(wanted: Wanted) -> bool:
 
 
 def _is_too_early(wanted: Wanted, pod: AssessedPod) -> bool:
-    """Returns whether it is too early: a successor might lack something, too."""
+    """Returns whether a replacement must wait, because the new pod might lack something too."""
     workload, last, now = wanted.seen.workload, wanted.memory.rollout, wanted.now
     times = wanted.memory.not_injected_since.values()
     webhook_had_time = any(seconds_since(each, now) >= WEBHOOK_SECONDS for each in times)
@@ -333,7 +337,7 @@ def _can_roll_all(wanted: Wanted, pods: Sequence[AssessedPod]) -> bool:
     """Returns whether a Deployment's rolling update replaces only these pods, within the budgets.
 
     For a wrong image it may replace others too: the operator may not detach every such pod. That
-    holds for any workload if the replacement of a single pod was refused.
+    applies to any workload if the replacement of a single pod was refused.
     """
     rules, has_sets = _own_rules(wanted), wanted.kind.has_replica_sets
     is_all = has_sets and len(pods) == len(wanted.active_pods)
@@ -348,8 +352,9 @@ def _can_roll_all(wanted: Wanted, pods: Sequence[AssessedPod]) -> bool:
 def _next_pods(
     wanted: Wanted, pods: Sequence[AssessedPod], *, is_first: bool, warm: bool = False
 ) -> ReplaceUninjectedPods | str:
-    """Returns the next replacement, or why no pod may go now. With `is_first`, one pod goes
-    alone, and shows whether a new one fares better. `warm` is that of `Budget.of`."""
+    """Returns the next replacement, or why no pod may be replaced now. With `is_first`, only one
+    pod is replaced, to show whether a new pod gets the injection. `warm` is passed to
+    `Budget.of`."""
     rules = _own_rules(wanted)
     pods = sorted(pods, key=lambda pod: rules.replacement_order(pod.name, pod.ready))
     present = [pod.uid for pod in wanted.pods if not pod.terminating]
@@ -359,7 +364,7 @@ def _next_pods(
     down, max_pods = set(present) - budget.available, 1 if is_first else limit
     if not wanted.kind.has_replica_sets:
         if rules.is_ordered and (down or len(present) < rules.replicas):
-            return UNAVAILABLE  # its controller would wait, and act when the budget is another
+            return UNAVAILABLE  # its controller would act later, when the budget may differ
         chosen = _within_limits(wanted, pods, budget, max_pods)
         return (
             chosen
@@ -375,7 +380,7 @@ def _next_pods(
         why = chosen
     if not rules.surge:
         return why
-    # The chart's policies allow it only for these.
+    # The chart's policies let the operator detach only these pods.
     with_agent = {pod.uid for pod in wanted.seen.pods if pod.injected}
     pods = [pod for pod in pods if pod.uid not in with_agent or pod.record.without_spec]
     if not pods:
@@ -397,7 +402,7 @@ def _deletable(wanted: Wanted, pods: Sequence[AssessedPod]) -> list[AssessedPod]
 def _within_limits(
     wanted: Wanted, pods: Sequence[AssessedPod], budget: Budget, max_pods: int
 ) -> tuple[AssessedPod, ...] | str:
-    """Returns the first of these pods that may go together, or why none may."""
+    """Returns the first of these pods that may be replaced together, or why none may."""
     if not budget.take(pods[:1]):
         return UNAVAILABLE
     surges, others = not _own_rules(wanted).unavailable, wanted.seen.budgets

@@ -1,8 +1,8 @@
-"""Holds a workload's own rollout of an image after all, if its new pods answer with errors.
+"""Holds a workload's own rollout of an image midway, if the new pods respond with errors.
 
 That rollout runs as without hotupgrade, so its image has no revision. If status.errors names the
 image as failed, the prepared hold begins. The image then gets a revision, which is rejected like
-any other that has failed its analysis. rolling_in_steps.py brings the pods back.
+any other that has failed its analysis. rolling_in_steps.py rolls the pods back.
 """
 
 import dataclasses
@@ -26,8 +26,9 @@ def has_failed(memory: Memory, image: str) -> bool:
 
 
 def as_held(workload: Workload, memory: Memory) -> Workload:
-    """The hold counts from the stored verdict on. If the operator is killed before it has begun the
-    hold, the rollout may complete, and the image would become stable."""
+    """Returns the workload as held from the moment when the verdict is stored. Otherwise, if the
+    operator were killed before it began the hold, the rollout could complete, and the image would
+    become stable."""
     hold = workload.prepared_hold
     if not (hold.record and has_failed(memory, hold.record.image)):
         return workload
@@ -35,7 +36,8 @@ def as_held(workload: Workload, memory: Memory) -> Workload:
 
 
 def actions(wanted: Wanted) -> list[SettleHold]:
-    """A hold lets the operator replace pods, so none stays prepared after its release."""
+    """Begins or removes the prepared hold. A hold lets the operator replace pods, so no hold stays
+    prepared after its release has ended."""
     workload = wanted.seen.workload
     if (record := workload.prepared_hold.record) is None:
         return []

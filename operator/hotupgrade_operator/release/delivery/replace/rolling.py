@@ -48,7 +48,8 @@ from hotupgrade_operator.release.pods.rollout_state import (
 # A pod may have memory or kernel resources again a moment later.
 MEMORY_TIMEOUT_SECONDS = 60.0
 MAX_TRIES = 3
-# After the first one that was undone, and after the second. The third is the last.
+# The pauses after the first and the second rolling update that were undone. The third rolling
+# update is the last.
 PAUSES_SECONDS = (60.0, 600.0)
 RETRY_SECONDS = 10.0  # after the API server refused the annotation
 WITH_EDIT = Obstacle(
@@ -61,7 +62,7 @@ class Replacement(Enum):
     """The state of a rolling update that some pods need."""
 
     DUE = auto()
-    BACKING_OFF = auto()  # it starts after a pause, as when it was undone
+    BACKING_OFF = auto()  # it starts after a pause, such as after it was undone
     RUNNING = auto()
     IN_STEPS = auto()  # the rollout stays held: rolling_in_steps.py
     NEEDS_USER = auto()  # the workload replaces no pod by itself
@@ -81,7 +82,7 @@ class Fallback:
     message: str
     token: str = ""  # the value of the annotation
     why_stuck: str = ""
-    single: ReplaceUninjectedPods | None = None  # what is due in the place of a rolling update
+    single: ReplaceUninjectedPods | None = None  # single pods to replace instead of all
     what: str = "a rolling update replaces the pods"
     cause_id: str = ""  # empty once the rolling update runs
 
@@ -99,7 +100,8 @@ def resolve(seen: Observation, spec: HotUpgradeSpec, source: OciSource, why: Cau
 def find_fallback(
     wanted: Wanted, target: Target, rollout_states: RolloutStates, rollback: bool
 ) -> Fallback | None:
-    """Returns None while hot upgrades go on, and when every pod is finished."""
+    """Returns the rolling update that some pods need. Returns None while hot upgrades continue, and
+    when every pod is finished."""
     workload, left = wanted.seen.workload, rollout_states.without(*FINISHED)
     if not left or not wanted.spec.strategy.may_roll:
         return None
@@ -151,7 +153,8 @@ def is_unfinished(wanted: Wanted) -> bool:
 
 
 def after_moved_tag(wanted: Wanted) -> list[StartRollingUpdate]:
-    """Replaces pods that got the command of the tag's former image. The webhook could not know."""
+    """Replaces pods that got the command of the tag's former image. The webhook could not know that
+    the tag had moved."""
     workload, spec = wanted.seen.workload, wanted.spec
     stays = spec.paused or not spec.strategy.may_roll
     if stays or wanted.release.holds_rollout or workload.unrollable or wanted.images.open:
@@ -161,7 +164,8 @@ def after_moved_tag(wanted: Wanted) -> list[StartRollingUpdate]:
 
 
 def lacks_former_image(wanted: Wanted, pod: AssessedPod) -> bool:
-    """Returns whether its container cannot restart, and a new pod would have another image."""
+    """Returns whether the pod's container cannot restart, and a new pod would have another
+    image."""
     is_delivered_hot = wanted.release is Release.DELIVERED_HOT
     return is_delivered_hot and pod.lacks_image and pod.origin != wanted.followed_image
 
@@ -203,7 +207,7 @@ def _remaining_obstacle(
     if _hot_upgrades_continue(wanted, left):
         return None
     targets = {pod.name: stable_target(memory, pod) if rollback else target for pod in left.pods}
-    # These do not respond, but have the revision that a new pod would get.
+    # These pods do not respond, but have the revision that a new pod would get.
     unresponsive = (pod for pod in left.at(RolloutState.UNREACHABLE) if not pod.node_is_lost)
     have_it = {
         pod.name for pod in unresponsive if pod.committed_revision == targets[pod.name].revision
@@ -223,8 +227,8 @@ def _remaining_obstacle(
 
 
 def _hot_upgrades_continue(wanted: Wanted, left: RolloutStates) -> bool:
-    """Finds the usual case without the obstacles of thousands of pods: an upgrade is under way, or
-    no pod has failed and the first one can start."""
+    """Recognizes the usual case without checking thousands of pods for obstacles: an upgrade is
+    under way, or no pod has failed and the first pod can start."""
     if not wanted.delivery.may_overlap:  # a pod that only waits for its permit can be replaced
         return any(not pod.awaits_permit for pod in left.at(*IN_FLIGHT))
     if left.has(*IN_FLIGHT):
@@ -254,7 +258,7 @@ def _fallback_for_obstacle(
     elif workload.unrollable:
         state = Replacement.NEEDS_USER
         why = f"cannot start a rolling update of {ref.kind} {ref.name}: {workload.unrollable}"
-    elif rollout.count and not had_no_effect(workload, rollout):  # somebody has undone it
+    elif rollout.count and not had_no_effect(workload, rollout):  # the annotation was removed
         reason, message = Reason.ROLLOUT_UNDONE, _undone_message(wanted, rollout)
         if rollout.count > len(PAUSES_SECONDS):
             state, why = Replacement.IMPOSSIBLE, f"{message}; edit the spec to try again"

@@ -1,9 +1,9 @@
 """Decides which pods a step replaces, so that an image that cannot go hot keeps steps and analysis.
 
 The rollout stays held, and the hold says how many pods get the image. The workload's controller
-cannot stop half-way or go back, so the operator takes its part, by the workload's own limits: it
-scales the ReplicaSets of a Deployment, and deletes pods of other workloads, whose successors get
-their image from the webhook. The hold ends after the rollback window.
+cannot stop half-way or go back, so the operator does the controller's work, within the workload's
+own limits: it scales the ReplicaSets of a Deployment, and deletes pods of other workloads, whose
+successors get their image from the webhook. The hold ends after the rollback window.
 """
 
 from hotupgrade_api.analysis import has_metrics
@@ -22,7 +22,8 @@ from hotupgrade_operator.release.pods.rollout_state import RolloutState, Rollout
 
 
 def applies(wanted: Wanted, target: Target, rollout_states: RolloutStates) -> bool:
-    """Steps replace pods if none can get the image hot. Once they have begun, that stays so."""
+    """Returns whether the steps replace pods, which they do if no pod can get the image hot. Once
+    they have begun to replace pods, they continue to."""
     if not (wanted.is_image_of_hold(target) and wanted.delivery.can_roll_in_steps):
         return False
     if wanted.memory.going_back or target.revision == wanted.memory.stable_revision:
@@ -31,7 +32,8 @@ def applies(wanted: Wanted, target: Target, rollout_states: RolloutStates) -> bo
 
 
 def obstacles(wanted: Wanted, rollout_states: RolloutStates) -> list[Obstacle]:
-    """Returns each old pod's obstacle, unless one has none that a new pod would remove."""
+    """Returns the obstacle of each old pod. The result is empty unless every old pod has an
+    obstacle that a new pod would not have."""
     new = {pod.name for pod in _pods_with_image(wanted, wanted.image_of_hold)}
     old = rollout_states.without(RolloutState.ABSENT).where(lambda pod: pod.name not in new)
     found = [each for each in pod_obstacles(wanted, old).values() if not each.is_permanent]
@@ -39,9 +41,10 @@ def obstacles(wanted: Wanted, rollout_states: RolloutStates) -> list[Obstacle]:
 
 
 def unproven_pods(wanted: Wanted) -> dict[str, str]:
-    """Names the pods that a step or a missed webhook has brought, each with the revision of its
-    image; empty if no operator has pulled it. Such a pod has a launcher if only the call for its
-    controller was missed. With data, the operator itself gives new pods the started version."""
+    """Names the pods that were created with an unproven image, by a step or because the webhook was
+    missed. Each name maps to the revision of the image, which is empty if no operator has pulled
+    the image. Such a pod has a launcher if only the webhook call for its controller was missed. If
+    the app keeps data, the operator itself gives new pods the started version."""
     record = wanted.seen.workload.hold.record
     if record is None or not wanted.delivery.can_replace_pods:
         return {}
@@ -70,8 +73,8 @@ def pods_to_roll_back(wanted: Wanted, target: Target) -> set[str]:
 
 
 def pods_without_launcher(wanted: Wanted, rollout_states: RolloutStates) -> list[AssessedPod]:
-    """Returns the new pods that have missed the webhook. Each takes a place of the step, and no
-    other pod gets that. Its successor might miss the webhook again, so the operator keeps it."""
+    """Returns the new pods that have missed the webhook. Each counts towards the step's number of
+    pods. Its replacement might miss the webhook again, so the operator keeps the pod."""
     return [
         pod
         for pod in rollout_states.at(RolloutState.NOT_INJECTED)
@@ -101,7 +104,8 @@ def find_fallback(wanted: Wanted, target: Target, rollout_states: RolloutStates)
 
 
 def actions(wanted: Wanted, target: Target) -> list[ReplacePods]:
-    """Replaces as many pods as the hold already says, because the webhook must know first."""
+    """Replaces only as many pods as the stored hold allows, because the webhook reads the hold to
+    choose the image of each new pod."""
     hold, back = wanted.seen.workload.hold, pods_to_roll_back(wanted, target)
     new = _pods_with_image(wanted, target.image) if target.image == wanted.image_of_hold else []
     needs_deletion = bool(back) and back == _in_good_replica_set(wanted, back)

@@ -1,11 +1,11 @@
 """Watches the rolling update of a version that has failed beside the old process.
 
 The old process may be to blame, so new pods try the version alone. But the version may as well be
-bad, and a rolling update succeeds as soon as its pods are ready. So this one gets the rollback
-window, and one crash rejects the version, as in a hot upgrade.
+bad, and a rolling update succeeds as soon as its pods are ready. So this rolling update gets a
+rollback window, and one crash rejects the version, as in a hot upgrade.
 
-A version that has had traffic gets no second try. A leak takes longer without the old process, so
-it could outlast that window, and then crash all pods.
+A version that has had traffic gets no second try. Without the old process, a memory leak takes
+longer to reach the limit, so it could outlast that window, and then crash all pods.
 """
 
 from hotupgrade_api.agent_messages import BESIDE_OLD_PROCESS, FailureReason, Progress
@@ -29,7 +29,8 @@ def failed_beside_old_process(pod: AssessedPod) -> Progress | None:
 
 
 def failed_under_traffic(pod: AssessedPod) -> tuple[str, str] | None:
-    """Returns a reason and a message if that process has had traffic."""
+    """Returns a reason and a message if the new process failed beside the old process after it had
+    got traffic."""
     last = failed_beside_old_process(pod)
     if last is None or not (last.weighted_at or last.flipped_at):
         return None

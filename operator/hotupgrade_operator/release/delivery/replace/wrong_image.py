@@ -1,8 +1,9 @@
-"""Finds pods with another image than the template, which its controller takes for current.
+"""Finds pods whose image differs from the template's, but which the controller considers up to
+date.
 
-It compares only a label. A pod that is restored in the middle of a release has the label of one
-template and the image of another, and the hold may end before the pod runs. A pod that is
-restored without the webhook after a hot restart has old `env` values, and is treated in the same
+The controller compares only a label. A pod that is restored in the middle of a release has the
+label of one template and the image of another, and the hold may end before the pod runs. A pod that
+is restored without the webhook after a hot restart has old `env` values, and is treated in the same
 way. missed_injection.py replaces these pods.
 """
 
@@ -20,7 +21,8 @@ def pods(wanted: Wanted) -> list[tuple[AssessedPod, str]]:
 
 
 def problem(wanted: Wanted, pod: AssessedPod) -> str:
-    """A pod has none if a hot upgrade or the workload brings the image, or a user keeps it."""
+    """Says how the pod differs from its template. There is no problem if a hot upgrade or the
+    workload will deliver the image, or if a user keeps the pod."""
     workload = wanted.seen.workload
     if workload.rolling or wanted.release.holds_rollout or not pod.is_live:
         return ""
@@ -38,7 +40,8 @@ def problem(wanted: Wanted, pod: AssessedPod) -> str:
 def restored_in_hold(wanted: Wanted) -> tuple[AssessedPod, ...]:
     """Returns the pods that the controller would keep after an undo, although they have an image of
     the held release. They are marked while the hold lasts, as the HotUpgrade may be deleted later.
-    A pod with data or with an unfinished restore is not, because its successor could damage it."""
+    A pod with data or with an unfinished restore is not marked, because its replacement could
+    damage the data."""
     record = wanted.seen.workload.hold.record
     if record is None or wanted.delivery.keeps_data or not wanted.spec.strategy.may_roll:
         return ()

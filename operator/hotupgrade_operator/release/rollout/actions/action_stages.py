@@ -37,17 +37,18 @@ from hotupgrade_operator.release.wanted.injection import trial_actions
 class ActionStages:
     """The stages run in the order of these fields."""
 
-    # An autoscaler is held before a second process starts, because it would take that for load.
+    # An autoscaler is held before a second process starts, because it would mistake that process
+    # for load.
     autoscalers: tuple[AutoscalerAction, ...] = ()
     # On an abort, requests leave the new revision before its pods do.
     routes: tuple[MoveTraffic, ...] = ()
-    # Before a version can touch the data, Kubernetes must create no pod with the one before.
+    # Before a version can touch the data, Kubernetes must create no pod with the previous version.
     store: tuple[StoreVersion, ...] = ()
     workload: tuple[WorkloadAction, ...] = ()
     # In these two stages, each pod's actions run in their order, and no pod waits for another.
     rollbacks: tuple[PodAction, ...] = ()  # all actions of the pods that begin with a RollBack
     pods: tuple[PodAction, ...] = ()
-    # These are deleted one at a time, and a rollback must not wait for that.
+    # Stuck pods are deleted one at a time, and a rollback must not wait for that.
     stuck_pods: tuple[DeleteStuckPod, ...] = ()
     # A slow webhook for new pods must not delay the commands to agents.
     short_lived_pods: tuple[ShortLivedPodAction, ...] = ()

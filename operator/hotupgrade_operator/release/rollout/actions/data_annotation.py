@@ -1,6 +1,6 @@
 """Phase 7 of a plan: decides the workload's record in objects/records/data_version.py.
 
-Without it, a pod would start its image's old program once the status is gone.
+Without the record, a pod would start its image's old program once the status is gone.
 """
 
 from msgspec.structs import replace
@@ -26,7 +26,7 @@ def actions(
 ) -> list[StoreVersion]:
     """`proven` is the version that becomes stable."""
     seen, record, lost = wanted.seen, None, ""
-    if wanted.memory.superseded_artifact:  # only the record of 0.5.0 tells that to a restore
+    if wanted.memory.superseded_artifact:  # after a restore, only the record of 0.5.0 shows this
         return []
     # A user who has removed the template's label wants plain pods.
     if seen.workload.hot_upgrade == seen.name and not follows_workload(seen.spec.artifact):
@@ -43,7 +43,8 @@ def _unproven_version(
     wanted: Wanted, decision: Decision, planned: tuple[Action, ...]
 ) -> tuple[TouchedData, str]:
     """Returns the unproven version that new pods start, and the token of their template. A rolling
-    update may have changed the data before any operator sees its pod, so that concerns all pods."""
+    update may have changed the data before any operator sees its pod, so the record then covers all
+    pods."""
     begun = next((each.token for each in planned if isinstance(each, StartRollingUpdate)), "")
     revision = decision.target.revision if begun else wanted.memory.fallback_revision
     if not revision or decision.goal in AFTER_REJECTION:

@@ -53,8 +53,9 @@ def actions(
     # If more than the image has changed, only a Deployment still has the good template. For another
     # workload, the guard would refuse every new pod.
     has_good_template = not hold.rolls or wanted.kind.has_replica_sets
-    # It would also give the good image to the successor of an unseen pod, whose data may be newer.
-    # Nothing shows which pods an empty Deployment has had before its guard.
+    # The guard would also give the good image to the replacement of a pod that no operator has
+    # seen, whose data may be newer. And nothing shows which pods an empty Deployment had before its
+    # guard.
     is_empty = wanted.kind.has_replica_sets and not (wanted.pods or hold.is_guarded)
     can_guard = has_good_template and not (is_empty or wanted.seen.workload.may_have_missed_pod)
     is_guarded = goes_back and can_guard and wanted.delivery.keeps_data
@@ -68,7 +69,8 @@ def actions(
 
 @dataclass(frozen=True)
 class _HeldRollout:
-    """The conditions of the rules follow `event`, in the order of its table."""
+    """The rules for one held rollout. Their conditions come after `event`, in the order of its
+    table."""
 
     wanted: Wanted
     decision: Decision
@@ -123,7 +125,7 @@ class _HeldRollout:
         known = entry(wanted.memory, wanted.target.revision)
         if goal not in AFTER_REJECTION or known is None or not wanted.seen.can_follow:
             return ""
-        # While the next image is checked, the rejection of the one before is still in force.
+        # While the next image is checked, the rejection of the previous image is still in force.
         if not image or (known.image != image and not wanted.is_accepted):
             return ""
         restart = f" with {wanted.memory.restart.cause}" if restart_of(known.revision) else ""
@@ -150,8 +152,9 @@ class _HeldRollout:
         return sum(pod.keeps_crashing and not pod.runs for pod in old) == len(wanted.pods)
 
     def cannot_be_pulled(self) -> bool:
-        """New pods may get the image all the same: from a mirror that a webhook sets, or because
-        their nodes have it. If they do not, the rollout waits as it would without hotupgrade."""
+        """Running pods cannot pull the image, but new pods may still get it: from a mirror that a
+        webhook sets, or because their nodes have it. If they do not, the rollout waits as it would
+        without hotupgrade."""
         wanted = self.wanted
         may_roll = wanted.release is Release.NEW_IMAGE and wanted.spec.strategy.may_roll
         is_late = seconds_since(wanted.memory.image_unavailable_since, wanted.now) >= PULL_SECONDS
@@ -179,7 +182,7 @@ class _HeldRollout:
         return found.unwatched or (has_gates and self.wanted.release is not Release.UNDO)
 
     def awaits_new_pod(self) -> bool:
-        """No pod runs, because the only one is being replaced: after a failure, or by a step. Or
+        """No pod runs, because the only pod is being replaced: after a failure, or by a step. Or
         all pods still start, as after a restore, and a rolling update would skip the steps."""
         wanted, hold = self.wanted, self.hold
         if wanted.seen.workload.replicas == 0:
@@ -230,7 +233,7 @@ class _HeldRollout:
             return True
         if wanted.is_accepted:
             return self.decision.goal is not Goal.UPGRADE or target.image != wanted.followed_image
-        # The way back needs no registry: the pods run this image already.
+        # An undo needs no registry, because the pods already run this image.
         return not (wanted.release.has_good_image and target.image in ("", wanted.image_of_hold))
 
     def changes_process(self) -> str:
@@ -239,15 +242,16 @@ class _HeldRollout:
         return why_process_differs(wanted.image_facts, wanted.followed_image, wanted.image)
 
     def old_pod_starts(self) -> bool:
-        """After the hold, such a pod would count as updated, and serve the old version."""
+        """A pod with the old image or settings is starting. After the hold, that pod would count as
+        updated, and serve the old version."""
         wanted = self.wanted
         restart = wanted.memory.restart.number if self.hold.new_settings else 0
         starting = (p for p in wanted.pods if starts_soon(p, wanted.now) and not p.terminating)
         return any(pod.origin != wanted.image_of_hold or pod.restart < restart for pod in starting)
 
     def fallback_cause(self) -> Cause:
-        """Says what has ended the hold, because nothing shows that afterwards. It is empty if the
-        status already has an obstacle."""
+        """Says what has ended the hold, because nothing shows that afterwards. The result is empty
+        if the status already has an obstacle."""
         wanted, found = self.wanted, self.wanted.resolution
         if wanted.image.refused and wanted.image.ref == wanted.app.image:
             return NO_CAUSE

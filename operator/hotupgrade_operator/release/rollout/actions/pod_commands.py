@@ -1,10 +1,10 @@
 """Decides which agents get a command to upgrade, to change a weight, to promote or to roll back.
 
-No more pods get the version than the step allows, so that a bad one gets little traffic. The
-pauses between two tries grow, so that a pod does not start a process that fails without end.
+No more pods get the version than the step allows, so that a bad one gets little traffic. The pauses
+between two tries grow, so that a pod does not start a failing process over and over.
 
-A container without room for the second process is enlarged first. It loses the CPU when that has
-started, and the memory when one process is left.
+A container without room for the second process is enlarged first. The added CPU is removed when the
+second process has started, and the added memory when only one process is left.
 """
 
 import hashlib
@@ -53,7 +53,7 @@ from hotupgrade_operator.release.rollout.decision import MOVES_PODS, Decision, G
 from hotupgrade_operator.release.rollout.pace import step_share, steps, surge, traffic
 
 BUSY = (RolloutState.RUNNING, RolloutState.OTHER)
-# An obstacle with such a cause may show only after a pod has got the image hot.
+# An obstacle with such a reason may appear only after a pod has got the image hot.
 LATE_OBSTACLES = (FallbackReason.REQUIRES_RESTART, FallbackReason.NOT_CAPABLE)
 # These pods run the revision, or are on their way to it.
 STARTED = (
@@ -80,10 +80,10 @@ def connect(seen: Observation, rollout_states: RolloutStates) -> list[Action]:
 def upgrade(wanted: Wanted, target: Target, rollout_states: RolloutStates) -> list[Action]:
     """Upgrades as many pods as the step asks for.
 
-    maxConcurrent limits how many pods start at a time, or with earlyStart how many switch. Going
-    back has no limit. A pod that must stop before others keeps its slot until it can start, because
-    the others could not continue without it. For the same reason, a pod that is down comes first,
-    and may use the slot of a pod that only waits for its permit.
+    maxConcurrent limits how many pods start at a time, or with earlyStart how many switch. A
+    rollback has no limit. A pod that must stop before others keeps its slot until it can start,
+    because the others could not continue without it. For the same reason, a pod that is down comes
+    first, and may use the slot of a pod that only waits for its permit.
     """
     share = step_share.current_share(wanted, target, rollout_states)
     is_stepwise = step_share.is_stepwise(wanted, target, rollout_states)
@@ -114,7 +114,7 @@ def upgrade(wanted: Wanted, target: Target, rollout_states: RolloutStates) -> li
             is_late = rollout_state in stop_first.NOT_BEGUN and pod.name not in obstacles
             if is_late and _stop_in_order(wanted):
                 reserved += 1
-        elif rollout_state is RolloutState.FAILED:  # a retry, which needs no free place
+        elif rollout_state is RolloutState.FAILED:  # a retry, which needs no free slot
             if wanted.delivery.may_overlap or pod.name not in obstacles:
                 actions += _start(wanted, pod, target, awaits_promotion=is_stepwise)
         elif slots > 0 and pod.name not in obstacles:
@@ -125,13 +125,12 @@ def upgrade(wanted: Wanted, target: Target, rollout_states: RolloutStates) -> li
 
 def roll_back(wanted: Wanted, rollout_states: RolloutStates) -> list[Action]:
     """Rolls all pods back at once; those that stop first then wait for a permit. A blocked pod that
-    is not ready goes back hot all the same: it serves nobody, and a StatefulSet would wait for it
+    is not ready is still rolled back hot: it serves no traffic, and a StatefulSet would wait for it
     before it replaces others. That does not apply where a second process could damage data."""
     obstacles = pod_obstacles(wanted, rollout_states)
     stops_first = not wanted.delivery.may_overlap
-    if (
-        wanted.release.holds_rollout and not stops_first
-    ):  # no rolling update removes the rejected image
+    # No rolling update removes the rejected image while the rollout is held.
+    if wanted.release.holds_rollout and not stops_first:
         obstacles = {name: o for name, o in obstacles.items() if o.reason not in LATE_OBSTACLES}
     actions: list[Action] = []
     for pod, rollout_state in rollout_states:
@@ -145,8 +144,9 @@ def roll_back(wanted: Wanted, rollout_states: RolloutStates) -> list[Action]:
 
 
 def stop_other_upgrades(wanted: Wanted, decision: Decision) -> list[Action]:
-    """Rolls back upgrades to another revision. Those to the stable one are completed. One that
-    returns from its twin is left alone, because its old process has ended."""
+    """Rolls back upgrades to another revision. Upgrades to the stable revision are completed
+    instead. An upgrade whose app is leaving its twin continues, because its old process has
+    exited."""
     message = f"replaced by version {decision.target.version or decision.target.revision}"
     actions: list[Action] = []
     for pod, progress in decision.rollout_states.upgrades(RolloutState.OTHER):
@@ -173,7 +173,8 @@ def permits(wanted: Wanted, decision: Decision) -> list[SetPermit]:
 
 
 def with_readers(commands: list[Action]) -> list[Action]:
-    """A pod gets its command when a container has read today's values for it."""
+    """Delays each command until an ephemeral container has read the current values of the
+    ConfigMaps and Secrets for it, and adds that container."""
     actions = list[Action]()
     for each in commands:
         if not (
@@ -251,7 +252,7 @@ def _stop_in_order(wanted: Wanted) -> bool:
 def _free_slots(
     wanted: Wanted, share: step_share.StepShare, rollout_states: RolloutStates, obstacles: Obstacles
 ) -> int:
-    """Returns how many more pods may start now. One that stopped responding during its upgrade
+    """Returns how many more pods may start now. A pod that stopped responding during its upgrade
     counts as started: the upgrade may still go on."""
     maximum = len(rollout_states.without(RolloutState.ABSENT)) - len(obstacles)
     at_once = wanted.memory.going_back or wanted.spec.strategy.early_start is not None
@@ -331,7 +332,7 @@ def _configuration(
     is_restart = (restart_of(revision), program_of(revision)) == (restart.number, restart.program)
     if restart.number and is_restart:
         others = workload.objects_of_others(wanted.spec.container)
-        # A workload of a custom kind has no template that tells.
+        # A workload of a custom kind has no template that shows which objects it uses.
         reads = workload.objects.get(app.name) or others or not app.name
         reads = reads and not whole_image.reads_settings_itself(wanted, pod, target)
         # Each attempt reads the values again.
@@ -344,7 +345,8 @@ def _configuration(
             expected=good,
             unchanged=others,
         )
-    # The new values may be why it has failed. Old pods would keep theirs in a rolling update.
+    # The new values may have caused the failure. In a rolling update, the old pods would keep their
+    # values too.
     restores = rolls_back if reads_volumes else restart_of(pod.committed_revision)
     if restores and _runs_failed_revision(wanted, pod):
         return Configuration(values=Values.RESTORE, own_program=own, variables=good)

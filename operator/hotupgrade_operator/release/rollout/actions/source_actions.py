@@ -21,15 +21,14 @@ from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.pods.sources import artifact_of, can_fetch, pods_with_files
 from hotupgrade_operator.release.rollout.decision import Goal
 
-MAX_HOLDERS = 3  # that one relay tries
+MAX_HOLDERS = 3  # the number of pods that one relay tries
 
 
 def for_pods(wanted: Wanted, goal: Goal) -> list[Action]:
     due = (each for each in wanted.source_checks if not each.has_begun)
     actions: list[Action] = [CheckSource(each.pod, each.id, each.files) for each in due]
-    holders_of = cache(
-        partial(pods_with_files, wanted.pods)
-    )  # many pods may wait for the same files
+    # Many pods may wait for the same files.
+    holders_of = cache(partial(pods_with_files, wanted.pods))
     for pod in wanted.live_pods:
         if not (pod.waiting and (wait := pod.waiting.boot)):
             continue
@@ -47,8 +46,8 @@ def for_pods(wanted: Wanted, goal: Goal) -> list[Action]:
 
 
 def for_workload(wanted: Wanted) -> list[StartRollingUpdate]:
-    """Replaces pods of which none can check the spec's source. It does so once: another controller
-    may remove the annotation."""
+    """Starts a rolling update if no pod can check the spec's source. It does so only once, because
+    another controller may remove the annotation."""
     found, workload = wanted.resolution, wanted.seen.workload
     if not isinstance(found, CheckingSource) or found.token in ("", workload.token):
         return []
@@ -59,9 +58,9 @@ def for_workload(wanted: Wanted) -> list[StartRollingUpdate]:
 
 
 def _later_version(wanted: Wanted, pod: PodObservation) -> Artifact | None:
-    """Returns the wanted version if a new pod would start that by now. The pod's own may be gone
-    for good, and a StatefulSet replaces no pod that is not ready. The stored status decides, so the
-    version is recorded before it can touch the data."""
+    """Returns the wanted version if a new pod would start that by now. The pod's own version may no
+    longer be available, and a StatefulSet replaces no pod that is not ready. The stored status
+    decides, so the version is recorded before it can touch the data."""
     stored, target = wanted.seen.memory, wanted.target
     is_rolled = stored.fallback_revision == target.revision and bool(stored.rolled_token)
     is_settled = not (stored.touched.revision or stored.fallback_revision)

@@ -38,7 +38,8 @@ from hotupgrade_operator.release.rollout.pace import step_share
 
 
 def desired_traffic(wanted: Wanted, decision: Decision) -> DesiredTraffic | None:
-    """Returns None if the routes get back the weights that they had before the upgrade."""
+    """Returns what the route should do, or None if it gets back the weights from before the
+    upgrade."""
     target, rollout_states, route = decision.target, decision.rollout_states, wanted.seen.route
     if wanted.spec.traffic_routing is None or decision.is_rolling_update:
         return None
@@ -65,8 +66,8 @@ def desired_traffic(wanted: Wanted, decision: Decision) -> DesiredTraffic | None
 
 def has_third_revision(wanted: Wanted, target: Target, rollout_states: RolloutStates) -> bool:
     """Returns whether pods serve neither the stable nor the new revision, as after an upgrade that
-    was replaced by the next. No route selects them, so they go back to the stable revision first,
-    unless they may have changed data."""
+    was replaced by the next. No route selects them, so they are rolled back to the stable revision
+    first, unless they may have changed data."""
     if not step_share.changes_routes(wanted.spec) or wanted.delivery.keeps_data:
         return False
     if step_share.current_share(wanted, target, rollout_states).route is None:
@@ -98,7 +99,8 @@ def withhold(
             if not (has_label and apart):
                 leaving.add(each.pod.name)
                 continue
-        # In mode Signal, the new process serves at once, so its label can only follow.
+        # In mode Signal, the new process serves at once, so the pod's label can change only
+        # afterwards.
         starts = isinstance(each, StartUpgrade) and each.target.revision == traffic.canary
         if apart or not starts or wanted.spec.handoff.signal is None:
             kept.append(each)
@@ -192,7 +194,7 @@ def _last_stop(wanted: Wanted, traffic: DesiredTraffic, actions: list[Action]) -
 
 
 def _may_be_bound(route: Route) -> bool:
-    """Returns whether a proxy may take the stable track to select only one revision."""
+    """Returns whether a proxy may still believe that the stable track selects only one revision."""
     return route.stable != UNBOUND or not route.settled_binding
 
 
@@ -206,7 +208,8 @@ def _served_revision(pod: AssessedPod, *targets: Target) -> str:
 
 
 def _sends_traffic_to(action: SetWeight | SetPermit, revision: str) -> bool:
-    """Returns whether this command lets traffic reach the revision. No gap waits for a route."""
+    """Returns whether this command lets traffic reach the revision. A pod in its gap never waits
+    for a route."""
     pod = action.pod
     if action.revision != revision:
         return False

@@ -1,8 +1,9 @@
-"""Decides when an upgrade is complete. A pipeline trusts that, so it must not be early.
+"""Decides when an upgrade is complete. A pipeline trusts the result, so it must not come early.
 
-As for `kubectl rollout status`, a rolling update ends when its last pod is ready. The workload does
-not show one whose old pods are gone, as with Recreate. If it were forgotten then, a pipeline would
-succeed with the first of several pods. `next_rolling_update` has the transitions:
+As for `kubectl rollout status`, a rolling update ends when its last pod is ready. The workload no
+longer shows a rolling update once its old pods are gone, as with Recreate. If the operator forgot
+the rolling update then, a pipeline would succeed with the first of several pods.
+`next_rolling_update` has the transitions:
 
     NOT_BEGUN --> BEGUN --> AWAITS_LAST_POD --> OVER
 
@@ -79,7 +80,7 @@ def next_rolling_update(wanted: Wanted, plan: Plan, complete: bool) -> RollingUp
 
 
 def replaces_pods(wanted: Wanted) -> bool:
-    """Returns whether the followed image comes to new pods, in a normal rolling update."""
+    """Returns whether the workload's own rolling update delivers the followed image."""
     return wanted.follows_workload and wanted.seen.workload.rolling
 
 
@@ -97,7 +98,8 @@ def awaits_controller(wanted: Wanted) -> bool:
 
 
 def has_stable_template(wanted: Wanted) -> bool:
-    """The generation cannot tell: that of a Deployment also rises with the hold's annotations."""
+    """Returns whether the pod template is the stable one. The workload's generation cannot show
+    that, because a Deployment's generation also rises with the hold's annotations."""
     return wanted.memory.last_stable_image == wanted.app.image and not wanted.seen.edit.fields
 
 
@@ -129,7 +131,8 @@ def has_pods_without_label(wanted: Wanted) -> bool:
 
 
 def _awaits_label(wanted: Wanted, plan: Plan) -> bool:
-    """The controller's counts may also just be late, so they do not take back a success."""
+    """Returns whether pods without the label still lack the named version. The controller's counts
+    may also just be out of date, so they do not revoke a success."""
     is_same_spec = plan.memory.observed_generation == wanted.seen.generation
     has_succeeded = is_same_spec and plan.memory.rolling_update == RollingUpdate.OVER
     return not has_succeeded and plan.goal is not Goal.ROLL_BACK and has_pods_without_label(wanted)
@@ -144,9 +147,9 @@ def _awaits_replica(wanted: Wanted) -> bool:
 
 
 def _old_pod_starts(wanted: Wanted, plan: Plan) -> bool:
-    """A pod that was created during the release of a named version boots the one before. For a
-    followed image, the hold waits for such a pod. Its controller may count it before the watch
-    of pods reports it."""
+    """A pod that was created during the release of a named version boots the previous version. For
+    a followed image, the hold waits for such a pod. Its controller may count it before the watch of
+    pods reports it."""
     if wanted.release is not Release.NAMED or not wanted.memory.has_open_release:
         return False
     is_unseen = wanted.seen.workload.created_pods > sum(not p.terminating for p in wanted.pods)
@@ -158,8 +161,8 @@ def _old_pod_starts(wanted: Wanted, plan: Plan) -> bool:
 
 
 def _own_rollout_continues(wanted: Wanted, plan: Plan) -> bool:
-    """The operator may have started a rolling update just before the rejection. It still replaces
-    the pods, although they have the stable version."""
+    """The operator may have started a rolling update just before the rejection. That rolling update
+    still replaces the pods, although they have the stable version."""
     is_own = rolling.is_under_way(wanted) and not wanted.release.holds_rollout
     return is_own and plan.goal is Goal.ROLL_BACK
 

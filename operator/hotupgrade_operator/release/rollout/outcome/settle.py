@@ -1,6 +1,7 @@
 """Plan -> Outcome: decides the next memory, and whether the upgrade is complete.
 
-It comes after the features, because they may withhold actions. The status only describes it.
+This step runs after the features, because they may withhold actions. The status only describes the
+outcome.
 """
 
 from dataclasses import dataclass
@@ -47,7 +48,7 @@ class Outcome:
     wanted: Wanted  # with the next memory, which is stored before any action
     plan: Plan
     is_complete: bool  # every pod runs the plan's target
-    has_wanted_version: bool  # that is also the wanted version
+    has_wanted_version: bool  # and the target is the wanted version
 
 
 def settle(wanted: Wanted, plan: Plan) -> Outcome:
@@ -124,7 +125,8 @@ def _progress(memory: Memory) -> tuple[object, ...]:
 
 def _in_flight(wanted: Wanted, plan: Plan) -> list[str]:
     """Returns the UIDs of the pods whose upgrade has not ended yet. It includes those that begin
-    now, because the status is written before the commands. Losing one of so many is harmless."""
+    now, because the status is written before the commands. The list is limited, because one missing
+    pod among so many is harmless."""
     pods = plan.rollout_states.at(*IN_FLIGHT) + lost_in_flight(wanted.memory, plan.rollout_states)
     # While its sandbox starts again, a pod's label may still name the new version although it boots
     # the old one. It would count as done until its agent answers.
@@ -153,7 +155,8 @@ def _fallback_revision(wanted: Wanted, plan: Plan) -> str:
     is_manual = plan.replacement is Replacement.NEEDS_USER and not wanted.seen.workload.is_staged
     is_next = is_empty or is_manual or plan.replacement is Replacement.DUE
     rolls = plan.replacement in BEGUN or (is_next and plan.goal is Goal.UPGRADE)
-    # It stays until the revision is stable, because the workload may create pods at any time.
+    # The value stays until the revision is stable, because the workload may create pods at any
+    # time.
     return target if rolls or before == target else ""
 
 
@@ -185,7 +188,8 @@ def _known_template(wanted: Wanted, plan: Plan, *, has_version: bool) -> str:
 
 
 def _image_version(wanted: Wanted) -> str:
-    """Names the revision `image` by its tag. It has no name while pods get another image."""
+    """Names the revision `image` by its tag. The revision has no name while pods get another
+    image."""
     template = tag_of(wanted.app.image)
     tags = set(map(tag_of, {pod.first_image for pod in wanted.active_pods if pod.first_image}))
     if wanted.release.holds_rollout or not wanted.app.image:

@@ -18,7 +18,8 @@ from hotupgrade_operator.release.pods.rollout_state import runs_its_image
 
 @dataclass(frozen=True)
 class StableVersion:
-    """`key` is its revision or followed image. A user may call it by `names`, the best first."""
+    """A version that was stable. `key` is its revision or its followed image. A user may refer to
+    it by any of `names`, of which the first is the preferred one."""
 
     key: str
     names: tuple[str, ...]
@@ -33,7 +34,7 @@ def was_stable(wanted: Wanted, target: Target) -> bool:
     if known is not None and known.result == REJECTED:
         return False
     if target.revision == IMAGE_REVISION:
-        return not wanted.follows_workload  # there it stands for any image that is rolled out
+        return not wanted.follows_workload  # if followed, it stands for any image
     if known is not None and known.result == STABLE:
         return True
     source = image_source(target.artifact)
@@ -50,8 +51,8 @@ def was_stable(wanted: Wanted, target: Target) -> bool:
 
 
 def _is_revert(wanted: Wanted, target: Target, digest: str) -> bool:
-    """Returns whether the target is the image from before the hold. That one is not recorded if one
-    of its pods was never ready."""
+    """Returns whether the target is the image from before the hold. That image is not recorded as
+    stable if one of its pods was never ready."""
     if not wanted.release.has_good_image or restart_of(target.revision):
         return False
     return any((p.origin, p.image_digest) == (target.image, digest) for p in wanted.pods)
@@ -59,7 +60,7 @@ def _is_revert(wanted: Wanted, target: Target, digest: str) -> bool:
 
 def next_stable_images(wanted: Wanted, *, upgraded: bool) -> list[StableImage]:
     """Adds the followed image that every pod runs. The history is not enough: it has no entry for
-    an image that came with new pods. upgraded: whether every pod runs the spec's revision."""
+    an image that came with new pods. `upgraded` means that every pod runs the spec's revision."""
     known, workload = wanted.memory.stable_images, wanted.seen.workload
     if upgraded and wanted.followed_image:
         ref, digests = wanted.followed_image, [image_digest(wanted.image.image)]
@@ -73,12 +74,13 @@ def next_stable_images(wanted: Wanted, *, upgraded: bool) -> list[StableImage]:
     has_template = not (wanted.release.holds_rollout or workload.rolling)
     if has_template and OF_TEMPLATE & {*wanted.spec.restart_on}:
         last = replace(last, settings=workload.settings_digest)
-    limit = max(wanted.spec.revision_history_limit, 1) + 1  # `undo` needs the one before
+    limit = max(wanted.spec.revision_history_limit, 1) + 1  # `undo` needs the previous image
     return [*(each for each in known if each.ref != ref), last][-limit:]
 
 
 def stable_revisions(memory: RememberedStatus) -> list[StableVersion]:
-    """Returns them with the newest first. The last one is the program in the container's image."""
+    """Returns the stable revisions, the newest first. The last one is the program in the
+    container's image."""
     newest = {program_of(e.revision): e for e in memory.history if e.result == STABLE}
     found = [e for e in memory.history if newest.get(program_of(e.revision)) is e]
     found = [e for e in found if program_of(e.revision) != IMAGE_REVISION]
@@ -110,8 +112,9 @@ def find_by_name(versions: list[StableVersion], name: str) -> StableVersion:
 
 
 def _own_image(wanted: Wanted) -> str:
-    """Returns the followed image that every pod was created with and is ready with. It is empty
-    while the workload replaces pods, for an image whose rollout is held, and before its verdict."""
+    """Returns the followed image that every pod was created with and is ready with. The result is
+    empty while the workload replaces pods, for an image whose rollout is held, and before its
+    verdict."""
     if wanted.memory.awaits_verdict:
         return ""
     pods, hold = wanted.active_pods, wanted.seen.workload.hold.record
@@ -119,7 +122,7 @@ def _own_image(wanted: Wanted) -> str:
     if wanted.seen.workload.rolling or not (pods and is_stable and wanted.follows_workload):
         return ""
     if hold and any(pod.origin != hold.good_image for pod in pods):
-        return ""  # it would skip its steps, only because the other pods are missing
+        return ""  # the image would skip its steps, only because the other pods are missing
     ref = pods[0].base_image
     all_have_it = all(pod.ready and pod.base_image == ref for pod in pods)
     return ref if all_have_it and runs_its_image(pods[0], ref) else ""

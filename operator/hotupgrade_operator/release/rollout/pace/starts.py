@@ -1,8 +1,9 @@
 """Decides how many pods may start a process now, if an autoscaler reads their CPU time.
 
-A release may make it add pods for some minutes, as a surge does. So no more starts fall into one
-window of its metrics than amount to the workload's maxSurge, but at least one. Unlike the limit of
-surge.py, this one needs no old process to end. Going back never waits for it.
+A release may make the autoscaler add pods for some minutes. The starts in one window of its metrics
+are therefore limited, so that it adds no more pods than the workload's maxSurge; one start is
+always allowed. Unlike the limit in surge.py, this limit does not wait for an old process to exit.
+It never delays a rollback.
 """
 
 import math
@@ -59,5 +60,6 @@ def _is_in_window(wanted: Wanted, pod: AssessedPod) -> bool:
     if pod.state in BEFORE_START or (pod.twin and pod.state in BEFORE_RETURN):
         return True
     last = max((each.started_at for each in pod.launcher.generations), default=0.0)
-    now = max(pod.agent.clock, wanted.now.timestamp())  # its answer may be old, or its node ahead
+    # The agent's status may be old, or its clock ahead.
+    now = max(pod.agent.clock, wanted.now.timestamp())
     return pod.progress.started_at <= last and now - last < METRICS_WINDOW_SECONDS

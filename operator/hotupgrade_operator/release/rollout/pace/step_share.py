@@ -26,7 +26,7 @@ AFTER_SWITCH = (PodState.WATCHING, PodState.COMMITTING, PodState.RETURNING)
 
 @dataclass(frozen=True)
 class StepShare:
-    pods: int  # how many may run the revision
+    pods: int  # how many pods may run the revision
     weight: int = 100  # the new process' share of new connections, in each of these pods
     route: int | None = None  # the new revision's share of requests; None: no route is changed
     replicas: int = 0  # of the workload, if the step replaces pods; 0: they are upgraded hot
@@ -52,7 +52,8 @@ def is_stepwise(wanted: Wanted, target: Target, rollout_states: RolloutStates) -
         return False
     strategy = wanted.spec.strategy
     is_asked = strategy.steps or strategy.early_start or has_metrics(wanted.spec.analysis)
-    # New processes may be held although the steps were removed from the spec since.
+    # New processes may still await promotion, although the steps have since been removed from the
+    # spec.
     return bool(is_asked) or rollout_states.has(RolloutState.AWAITING_PROMOTION)
 
 

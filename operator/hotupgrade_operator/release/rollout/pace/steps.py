@@ -3,7 +3,7 @@ stored, so a restarted operator goes on.
 
 With steps, an analysis or earlyStart, each new process waits for a promotion: the old process
 stays, and the new one serves with the weight of the current step. After the last step and the
-rollback window all pods are promoted. The way to a revision that is or was stable skips the steps.
+rollback window all pods are promoted. A return to a revision that is or was stable skips the steps.
 
 With earlyStart, a wave follows as soon as the one before has switched. Only the first wave serves
 alone for a while. By default, that ends when one of its pods has answered requests and passed a
@@ -42,7 +42,7 @@ from hotupgrade_operator.release.rollout.pace.stable_versions import was_stable
 
 def begin(wanted: Wanted, target: Target) -> Wanted:
     """A new target is a new attempt, from the first step. Changed steps also start from the first,
-    and pods that are further stay as they are."""
+    and pods that are further along stay as they are."""
     memory, steps, time = wanted.memory, wanted.spec.strategy.steps, format_time(wanted.now)
     digest = hashlib.sha256(msgspec.json.encode(steps)).hexdigest()[:8] if steps else ""
     same = memory.update_revision == target.revision
@@ -104,7 +104,7 @@ def step_waits(wanted: Wanted) -> bool:
 def next_wave(
     wanted: Wanted, rollout_states: RolloutStates, awaiting_wave: list[AssessedPod]
 ) -> list[AssessedPod]:
-    """Chooses among the pods that wait for their wave. Those that already have the command come
+    """Chooses among the pods that wait for their wave. Pods that already have the command come
     first, because it may still take effect."""
     slots = _wave_size(wanted, rollout_states) if awaiting_wave else 0
     if not wanted.memory.first_wave_at or first_wave_left(wanted) > 0:
@@ -133,8 +133,8 @@ def window_is_over(wanted: Wanted) -> bool:
 
 
 def in_own_window(wanted: Wanted, target: Target) -> list[AssessedPod]:
-    """Returns the pods whose agent times a rollback window, as it does for a process that is not
-    held."""
+    """Returns the pods whose agent times a rollback window, as it does for a process that needs no
+    promotion."""
     watching = (pod for pod in wanted.pods if pod.state is PodState.WATCHING)
     return [pod for pod in watching if pod.upgrade_to(target.revision)]
 
@@ -176,8 +176,8 @@ def _is_reached(wanted: Wanted, share: step_share.StepShare, rollout_states: Rol
 
 
 def _with_first_wave(wanted: Wanted, rollout_states: RolloutStates) -> Wanted:
-    """Records when the first wave is complete, and ends it when it has shown enough. A time that a
-    user has written is kept, also if it equals the default."""
+    """Records when the first wave is complete, and ends it when it has shown enough. A duration
+    that a user has written applies in full, even if it equals the default."""
     if not wanted.memory.first_wave_at:
         if rollout_states.number(*SERVING) < _wave_size(wanted, rollout_states):
             return wanted

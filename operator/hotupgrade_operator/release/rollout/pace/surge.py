@@ -2,9 +2,9 @@
 use up the connections of a database.
 
 If the app keeps connections to other services, the workload's maxSurge is the limit. An old process
-is then drained at the switch, unless no pod waits for its slot. Like a terminating pod, a draining
-process takes no slot. But switches are quick, so only as many processes may drain as a rolling
-update would have pods terminating.
+is then drained at the switch, unless no pod waits for its slot. A draining process takes no slot,
+just as a terminating pod takes none. But switches are quick, so only as many processes may drain as
+a rolling update would have pods terminating.
 """
 
 import math
@@ -63,7 +63,7 @@ def goes_back_side_by_side(wanted: Wanted, pod: AssessedPod) -> bool:
     if not (progress and progress.retired and pod.ready and wanted.spec.handoff.checks_overlap):
         return False
     if pod.twin or pod.has_tight_memory or wanted.delivery.obstacles:
-        return False  # that way would start this version once more, or might not be open
+        return False  # an upgrade would start this version once more, or might be impossible
     upgrade = pod.launcher.upgrade if pod.launcher else None
     is_slow = upgrade is not None and upgrade.listen_ms > SLOW_START_MS
     is_healthy = progress.state is not PodState.ROLLING_BACK and not pod.stop
@@ -92,8 +92,9 @@ def _is_old_process_exiting(progress: Progress) -> bool:
 
 
 def _terminating_waves(wanted: Wanted, busy: list[AssessedPod]) -> int:
-    """Returns how many waves of a rolling update end at a time. It goes on while its old pods sleep
-    in their preStop hook, by at least one wave for each period of the readiness probe."""
+    """Returns how many waves of a rolling update would terminate at the same time. A rolling update
+    continues while its old pods sleep in their preStop hook, by at least one wave for each period
+    of the readiness probe."""
     sleep = min((pod.termination.stop_delay(wanted.spec.handoff) for pod in busy), default=0)
     wave = POD_START_SECONDS + (wanted.app.readiness_probe.period_seconds or PROBE_SECONDS)
     return max(1, math.ceil(sleep / wave))
@@ -124,7 +125,8 @@ def _is_fit_unproven(rollout_states: RolloutStates) -> bool:
 def _limit_twin_returns(
     surge: int, busy: list[AssessedPod], commands: list[Action]
 ) -> list[Action]:
-    """After its promotion, an app starts once more to leave its twin. Warm pods come first."""
+    """After its promotion, an app starts once more to leave its twin. Pods that still have their
+    old process come first."""
     promoted = [each.pod for each in commands if isinstance(each, Promote) and each.pod.twin]
     promoted.sort(key=lambda pod: bool(pod.progress and pod.progress.retired))
     moving = sum(pod.state is not PodState.HOLDING and not pod.in_probation for pod in busy)

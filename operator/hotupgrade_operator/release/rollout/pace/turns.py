@@ -1,5 +1,5 @@
 """Decides which old processes with clients may stop now. They stop at the pace of a rolling update,
-so that not all streams end at once, and a load balancer always has a pod.
+so that not all streams are closed at once, and a load balancer always has a pod.
 
 An agent asks for a turn, and keeps it until its old process has exited and minReadySeconds have
 passed. No release waits for that: the turns go on after the version is stable.
@@ -12,7 +12,7 @@ from hotupgrade_operator.release.model.actions import Action, AgentCommand, SetW
 from hotupgrade_operator.release.model.wanted import Wanted
 
 MIN_SECONDS = 2  # for the clients of one pod to connect again
-MAX_SECONDS = 86400  # that a command may have
+MAX_SECONDS = 86400  # the largest value that a command may have
 
 
 def turn_seconds(wanted: Wanted, action: StartUpgrade) -> int | None:
@@ -23,9 +23,9 @@ def turn_seconds(wanted: Wanted, action: StartUpgrade) -> int | None:
 
 
 def is_only_pod(wanted: Wanted) -> bool:
-    """Returns whether no other pod can take turns with one, so that a load balancer may need a
-    rolling update. With HotOnly it returns False, because the release would otherwise never
-    complete."""
+    """Returns whether the workload has only one pod, so that no other pod serves while its old
+    process stops. A load balancer may then need a rolling update. With HotOnly it returns False,
+    because the release would otherwise never complete."""
     return len(wanted.active_pods) < 2 and wanted.spec.strategy.may_roll
 
 

@@ -22,18 +22,17 @@ from hotupgrade_operator.release.model.metric_results import process_comparisons
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 
 ANNOTATIONS = "prometheus.io/"
-METRICS_PORT_NAME = re.compile(
-    r"metric|(^|-)prom(etheus)?(-|$)|telemetry|monitoring"
-)  # a port's name
+METRICS_PORT_NAME = re.compile(r"metric|(^|-)prom(etheus)?(-|$)|telemetry|monitoring")
 HTTP_PORT_NAME = re.compile(r"http|web|rest|(^|-)(api|ui)(-|$)")
 OTHER_PORT_NAME = re.compile(
     r"rpc|sql|postgres|redis|mongo|memcache|amqp|mqtt|kafka|nats|smtp|imap|ldap|dns|ssh|syslog"
     r"|statsd|graphite|thrift|gossip|raft|peer|cluster|jmx|debug|(^|-)(tcp|tls|db)(-|$)"
 )
-# Of Prometheus itself, which many apps copy; of its guide for Go; of OpenTelemetry's exporter.
+# The ports of Prometheus itself, which many apps copy; of its guide for Go; and of OpenTelemetry's
+# exporter.
 USUAL_PORTS = (9090, 2112, 9464)
 EXPORTER_PORTS = range(9100, 10000)  # Prometheus allocates these
-ISTIO_SIDECAR = MetricsEndpoint(port=15090, path="/stats/prometheus")  # Envoy's, without the app's
+ISTIO_SIDECAR = MetricsEndpoint(port=15090, path="/stats/prometheus")  # Envoy's metrics only
 
 
 class _Scrape(msgspec.Struct, frozen=True):
@@ -91,7 +90,8 @@ def _parse_endpoint(fields: Mapping[str, object]) -> MetricsEndpoint | None:
 
 
 def _annotations(template: Template) -> _Scrape:
-    """A custom workload's template is a pod, in which Istio has moved them to its proxy."""
+    """Returns the scrape annotations. The template of a custom workload is one of its pods, where
+    Istio has moved the annotations into a variable of its proxy."""
     containers = (*template.spec.containers, *template.spec.init_containers)
     for variable in (each for container in containers for each in container.env):
         if variable.name == service_mesh.ISTIO_SCRAPE:
@@ -101,7 +101,8 @@ def _annotations(template: Template) -> _Scrape:
 
 
 def _is_for_metrics(port: int, names: Mapping[int, str]) -> bool:
-    """An annotation alone does not show that: it often names the port that serves traffic."""
+    """Returns whether the port serves only metrics. A scrape annotation is no evidence, because it
+    often names the port that serves traffic."""
     if name := names.get(port):
         return bool(METRICS_PORT_NAME.search(name))
     return port in USUAL_PORTS or port in EXPORTER_PORTS

@@ -1,7 +1,7 @@
 """Gives each missing field of a spec its value, for the operator, its webhooks and the plugin.
 
-Some defaults depend on the workload. None may replace a pod by changing, and none may change an
-upgrade that has begun, so they also depend on status.defaults.
+Some defaults depend on the workload. A change of a default must neither replace a pod nor affect an
+upgrade that has begun, so the defaults also depend on status.defaults.
 """
 
 import posixpath
@@ -97,7 +97,8 @@ def next_defaults(
     *,
     whole_images: bool,
 ) -> DefaultsStatus:
-    """Returns status.defaults. The webhook sees no pods, so this tells it their scope."""
+    """Returns status.defaults. The webhook sees no pods, so it learns their scope from that
+    field."""
     if _predates_defaults(memory):
         return DefaultsStatus(since=format_time(now), scope=OciScope.PATH)
     known = replace(memory.defaults, since=memory.defaults.since or EPOCH)
@@ -129,9 +130,10 @@ def _is_resolved(written: WrittenSpec, workload: Workload, memory: Memory) -> bo
 
 
 def awaits_overlap(spec: HotUpgradeSpec, workload: Workload) -> bool:
-    """Returns whether the manifests leave open if the app stops first or gets a rolling update.
-    With `Auto`, the agent would look for a lock before it starts a second process. Without
-    `overlap` it gets no such command, so it must be asked."""
+    """Returns whether the manifests alone cannot tell if the app stops first or gets a rolling
+    update. With `overlap: Auto`, the agent looks for a lock before it starts a second process.
+    Without `overlap`, the agent gets no upgrade command, so the operator must ask it about
+    locks."""
     if not spec.lacks_overlap:
         return False
     obstacles = _manifest_delivery(spec, workload).obstacles
@@ -164,8 +166,10 @@ def _with_scope(spec: HotUpgradeSpec, scope: OciScope) -> HotUpgradeSpec:
 def _default_scope(
     spec: HotUpgradeSpec, workload: Workload, memory: Memory, whole_images: bool
 ) -> OciScope:
-    """Side by side, scope Image takes two starts and a second limit. After a stop it takes neither,
-    and such programs get a new base image with most releases. A folder has no other safe way."""
+    """Chooses the scope. If two processes run side by side, scope Image costs a second start and a
+    second memory limit. An app that stops first has neither cost, and such apps get a new base
+    image with most releases, so scope Image is preferred for them. It is also preferred for a
+    folder, which has no other safe way."""
     known = OciScope.PATH if _predates_defaults(memory) else memory.defaults.scope
     if known is OciScope.PATH or not _allows_whole_image(spec.artifact):
         return OciScope.PATH
@@ -187,7 +191,8 @@ def _allows_whole_image(artifact: Artifact | None) -> bool:
 
 
 def _manifest_delivery(spec: HotUpgradeSpec, workload: Workload) -> Delivery:
-    """Without the hold, so that a release changes no default."""
+    """Returns the delivery that the manifests alone lead to. The hold is ignored, so that a release
+    changes no default."""
     free = changed(workload, hold=FREE)
     return delivery(Facts.of_manifest(spec, free, can_change_images=True))
 

@@ -1,9 +1,9 @@
 """Decides what happens if one apply changes both the pod template and the named version.
 
-They belong together: the new program may need a new variable, and the old one may not know a new
-argument. The pods are replaced anyway, so the version comes with the rolling update, as an image
-would. If only a hot upgrade may bring it, that waits for the new pods. Another image is such an
-edit too: the stable version may not run on it.
+The two changes belong together: the new program may need a new variable, and the old program may
+not know a new argument. The pods are replaced anyway, so the rolling update delivers the version,
+as it would an image. If only a hot upgrade may deliver the version, the upgrade waits for the new
+pods. A new image counts as such an edit too, because the stable version may not run on it.
 """
 
 from datetime import datetime
@@ -35,7 +35,7 @@ UNSEEN_TEMPLATE = "unseen"  # differs from the digest of every template
 
 
 class Edit(Enum):
-    """How a release that has not become stable meets an edit of the pod template."""
+    """How an edit of the pod template affects a release that has not become stable."""
 
     NONE = auto()
     BRINGS_VERSION = auto()
@@ -64,7 +64,7 @@ def find_edit(seen: Observation, spec: HotUpgradeSpec, memory: Memory, now: date
     if is_stable or is_rejected(memory, revision, seen.generation) or not _rolls_out_edit(seen):
         return Edit.NONE
     is_new = memory.update_revision != revision or has_just_begun(memory, now)
-    # The way back to the image's program takes no steps.
+    # A return to the image's program skips the steps.
     if spec.strategy.may_roll and not (spec.artifact and is_gated(spec)):
         return Edit.BRINGS_VERSION if is_new or memory.fallback_revision == revision else Edit.NONE
     return Edit.COMES_FIRST if is_new and not _is_stuck(seen) else Edit.NONE
@@ -76,13 +76,14 @@ def goes_before_image(seen: Observation, edit: Edit) -> bool:
 
 
 def _is_stuck(seen: Observation) -> bool:
-    """If the stable version crashes with the edit, the rollout waits for the new one."""
+    """Returns whether a pod keeps crashing. If the stable version crashes with the edit, the
+    rollout cannot end without the new version."""
     return any(pod.keeps_crashing and not pod.is_shutting_down for pod in seen.pods)
 
 
 def mark_outgoing(pods: tuple[AssessedPod, ...], revision: str) -> tuple[AssessedPod, ...]:
-    """For BRINGS_VERSION: marks the pods that were not created with the version, or have left it.
-    The program of their own image may be an older one than that of the template's."""
+    """For BRINGS_VERSION: marks the pods that were not created with the version, or no longer run
+    it. The program in such a pod's own image may be older than the one in the template's image."""
 
     def has_version(pod: AssessedPod) -> bool:
         had = {pod.boot_revision, program_of(pod.committed_revision) or pod.boot_revision}
@@ -97,14 +98,14 @@ def replaces_pods(seen: Observation) -> bool:
 
 
 def are_all_pods_terminating(seen: Observation) -> bool:
-    """Returns whether the workload asks for pods, and has none that stays."""
+    """Returns whether the workload asks for pods, and all its pods are shutting down."""
     return bool(seen.workload.replicas) and all(pod.is_shutting_down for pod in seen.pods)
 
 
 def known_template(seen: Observation) -> str:
-    """Returns the digest of the template before an edit. A new HotUpgrade has seen none, but it
-    may have been created by the apply whose edit is replacing the pods. The edit that adds the
-    label does not count, because no version can start in a pod without the label."""
+    """Returns the digest of the template before an edit. A new HotUpgrade has seen no earlier
+    template, but it may have been created by the apply whose edit is replacing the pods. The edit
+    that adds the label does not count, because no version can start in a pod without the label."""
     workload, is_new = seen.workload, not seen.memory.observed_generation
     was_enabled = any(pod.agent for pod in seen.pods) and workload.created_pods <= len(seen.pods)
     if is_new and workload.rolling and was_enabled:

@@ -37,7 +37,7 @@ from hotupgrade_operator.release.pods.sources import (
 )
 
 FIRST_PAUSE_SECONDS, MAX_PAUSE_SECONDS = 10.0, 300.0
-NO_RESPONSE_SECONDS = 30.0  # until a spec fails for which no pod answers
+NO_RESPONSE_SECONDS = 30.0  # until a spec is refused because no pod responds
 START_SECONDS = 120.0  # a younger pod may be about to answer
 BOOT_POLL_SECONDS = 1.0
 TOKEN = "source."  # noqa: S105  (no secret)
@@ -56,7 +56,7 @@ class UnverifiedSources:
 def find_unverified_sources(
     seen: Observation, spec: HotUpgradeSpec | None, now: datetime
 ) -> UnverifiedSources:
-    """`spec` is the present one, or None if it is invalid."""
+    """`spec` is the present spec, or None if that is invalid."""
     found = [*_sources_of_new_pods(seen, now)]
     accepted, artifact = accepted_spec(seen.memory), spec.artifact if spec else None
     known = artifact and known_digest(seen, artifact, accepted.artifact if accepted else None)
@@ -72,8 +72,8 @@ def find_unverified_sources(
 
 
 def next_poll_seconds(seen: Observation, now: datetime) -> float | None:
-    """No watch reports that a failed boot has begun to listen, or that a listening one has failed.
-    Returns the time until a reconcile must look, or None if none has to."""
+    """No watch reports that a failed boot has begun to listen, or that a listening boot has failed.
+    Returns the time until a reconcile must poll, or None if no poll is needed."""
     between = (pod for pod in seen.pods if (pod.boot_failure is None) != (pod.waiting is None))
     return BOOT_POLL_SECONDS if any(_is_young(pod, now) for pod in between) else None
 
@@ -93,7 +93,8 @@ def _spec_source_status(seen: Observation, artifact: Artifact, now: datetime) ->
 def _sources_of_new_pods(
     seen: Observation, now: datetime
 ) -> Iterator[tuple[SourceStatus | None, DueCheck | None]]:
-    """A pod that still fails tries its source by itself, so no other pod checks that."""
+    """Yields the state of each source that a new pod could not use, and its check. A pod that still
+    fails retries its source by itself, so no other pod checks that source."""
     memory = seen.memory
     before = {each.revision: each for each in memory.sources if not each.generation}
     failing: dict[str, SourceStatus] = {}
@@ -110,7 +111,8 @@ def _sources_of_new_pods(
         artifact = artifact_of(memory, revision)
         if artifact is None or source_id(artifact) != before[revision].source:
             continue
-        # Pods that cannot be asked get no file from others, so they have used the source.
+        # A pod that cannot be asked gets no file from other pods, so it has fetched from the
+        # source.
         if any(can_fetch(pod, artifact) or status_of(pod) is None for pod in _injected_pods(seen)):
             yield _advance_check(seen, before[revision], artifact, now)
 
@@ -137,7 +139,8 @@ def _advance_check(
     seen: Observation, state: SourceStatus, files: Artifact, now: datetime
 ) -> tuple[SourceStatus | None, DueCheck | None]:
     """Returns the state after the agents' results, or None if the source is good, and the check
-    that is under way or due. Its ID changes with each failure, so no result counts twice."""
+    that is under way or due. The check's ID changes with each failure, so no result counts
+    twice."""
     named = f"{seen.uid} {state.source} {state.generation} {state.time} {state.failures}"
     check_id = hashlib.sha256(named.encode()).hexdigest()[:16]
     for pod, result in _results(seen, check_id):
@@ -159,7 +162,7 @@ def _advance_check(
 
 
 def _results(seen: Observation, check_id: str) -> list[tuple[PodObservation, SourceCheck]]:
-    """Returns those that have ended first."""
+    """Returns the pods' results for this check, with the finished ones first."""
     found = (
         (pod, each)
         for pod in seen.pods
@@ -214,7 +217,8 @@ def _why_unable(pod: PodObservation, files: Artifact) -> str:
 
 
 def _may_replace(seen: Observation, spec: HotUpgradeSpec) -> bool:
-    """New pods must start the stable version, and replace none that tries another."""
+    """Returns whether a rolling update may create a pod for the check. The new pods must start the
+    stable version, and must not replace a pod that is trying another version."""
     memory = seen.memory
     is_settled = memory.update_revision in ("", memory.stable_revision, memory.rejected_revision)
     is_busy = memory.fallback_revision or memory.touched.revision or not is_settled
