@@ -53,12 +53,12 @@ class ImageView:
 
     def own_command(self, spec: HotUpgradeSpec) -> list[str]:
         """Returns spec.command, unless that only repeats the command of an image."""
-        of_images: list[list[str] | None] = [self.image_command]
+        image_commands: list[list[str] | None] = [self.image_command]
         if self.config_at_enable is not None:
-            of_images += [
+            image_commands += [
                 self.config_at_enable.command(has_arguments) for has_arguments in (False, True)
             ]
-        return [] if self.enabled and spec.command in of_images else spec.command
+        return [] if self.enabled and spec.command in image_commands else spec.command
 
     def own_stop_signal(self, spec: HotUpgradeSpec) -> str:
         """Returns the stop signal that the spec sets, or "" if the spec leaves the choice to the

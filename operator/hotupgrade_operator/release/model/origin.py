@@ -52,9 +52,9 @@ def overtaken_images(seen: Observation) -> frozenset[str]:
     hold, memory = seen.workload.hold.record, seen.memory
     if hold is None:
         return frozenset()
-    of_hold = frozenset(hold.overtaken_images) - {memory.last_stable_image}
-    of_status = {image for image, _ in memory.images_since_stable}
-    return (of_hold | of_status) - {hold.good_image, hold.image}
+    in_hold = frozenset(hold.overtaken_images) - {memory.last_stable_image}
+    in_status = {image for image, _ in memory.images_since_stable}
+    return (in_hold | in_status) - {hold.good_image, hold.image}
 
 
 def other_images(seen: Observation, pods: Sequence[PodObservation], name: str) -> frozenset[str]:

@@ -214,9 +214,9 @@ def _restarts_between_releases(pod: AssessedPod, attempt: Attempt) -> bool:
     """Returns whether only the pod's launcher does not respond, and the agent reports that the next
     launcher will start the revision. The status would otherwise report each restart of a container
     as an upgrade."""
-    is_at_rest = not (attempt.wanted.memory.has_open_release or pod.open_upgrade)
+    is_idle = not (attempt.wanted.memory.has_open_release or pod.open_upgrade)
     has_agent = pod.agent is not None
-    return has_agent and is_at_rest and attempt.is_committed_in(pod) and not pod.lacks_image
+    return has_agent and is_idle and attempt.is_committed_in(pod) and not pod.lacks_image
 
 
 def _is_unready_by_stop(wanted: Wanted, pod: AssessedPod) -> bool:

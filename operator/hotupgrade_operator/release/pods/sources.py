@@ -40,17 +40,17 @@ def known_digest(
     if artifact == accepted:
         return None
     earlier = [(each, file) for each in _fetched_artifacts(seen) for file in _files(each).values()]
-    doubts: dict[str, Artifact] = {}
+    unverified: dict[str, Artifact] = {}
     for platform, (sha256, source) in _files(artifact).items():
         same = [(each, file[1]) for each, file in earlier if file[0] == sha256]
         if same and not any((e.version, was) == (artifact.version, source) for e, was in same):
-            doubts[platform] = same[0][0]
-    if not doubts:
+            unverified[platform] = same[0][0]
+    if not unverified:
         return None
-    platform, first = next(iter(doubts.items()))
+    platform, first = next(iter(unverified.items()))
     field = f"spec.artifact.platforms[{platform}].sha256" if platform else "spec.artifact.sha256"
     files = replace(
-        artifact, platforms={k: v for k, v in artifact.platforms.items() if k in doubts}
+        artifact, platforms={k: v for k, v in artifact.platforms.items() if k in unverified}
     )
     return KnownDigest(files, field, first.version or revision_of(first))
 

@@ -63,15 +63,15 @@ def make(wanted: Wanted, rollout_states: RolloutStates) -> Plan:
     data, goes_back = DataVersions(wanted), decision.goal is Goal.ROLL_BACK
     if decision.goal not in (Goal.HALT, Goal.KEEP):
         data = data.without_record() if goes_back else data.after(partial_plan)
-    wanted, of_hold = data.wanted, data.hold_records(partial_plan, goes_back=goes_back)
+    wanted, hold_writes = data.wanted, data.hold_records(partial_plan, goes_back=goes_back)
     # 7. Whether the version becomes stable, and what the workload must record about it.
     proven = _proven(wanted, decision)
-    of_named = data_annotation.actions(wanted, decision, partial_plan.actions, proven)
+    annotation_writes = data_annotation.actions(wanted, decision, partial_plan.actions, proven)
     # 8. The order of the actions, and the short-lived pods.
     return Plan(
         **vars(decision),
         memory=wanted.memory,
-        stages=sort_into_stages(wanted, (*of_named, *of_hold, *partial_plan.actions)),
+        stages=sort_into_stages(wanted, (*annotation_writes, *hold_writes, *partial_plan.actions)),
         proven=proven,
         overdue=_is_overdue(wanted, decision),
         traffic=traffic,

@@ -83,5 +83,5 @@ def _errors_text(errors: ErrorsStatus) -> str:
     if errors.phase is not ErrorsPhase.WATCHED:
         return f"{failed}; {errors.message}" if errors.errors else errors.message
     before = f", and {errors.stable_errors:,} of {errors.stable_requests:,} before the release"
-    _, but, doubt = errors.message.partition(BUT)
-    return (failed + before if errors.errors else failed) + but + doubt
+    _, but, caveat = errors.message.partition(BUT)
+    return (failed + before if errors.errors else failed) + but + caveat

@@ -92,8 +92,8 @@ def route_finding(problem: str) -> PreflightFinding:
 def template_findings(app: Container, found: CheckResults) -> list[PreflightFinding]:
     findings = [
         _finding(each.check, level, each.finding.advice, each.finding.field)
-        for level, of_level in ((BLOCK, found.obstacles), (WARN, found.warnings))
-        for each in of_level
+        for level, obstacles_at_level in ((BLOCK, found.obstacles), (WARN, found.warnings))
+        for each in obstacles_at_level
         if each.check is not None
     ]
     for reason in (each.finding for each in found.reasons if each.check is not None):

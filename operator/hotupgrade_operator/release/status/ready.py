@@ -50,8 +50,8 @@ def ready_condition(outcome: Outcome, after: HotUpgradeStatus) -> ConditionConte
     missing += missing_for_overlap(wanted.forecast)
     if plan.network is not None and plan.network.status == "False":
         missing.append(f"NetworkPolicies block {plan.network.message}")
-    of_pod = [] if found.reason == Reason.NO_PODS else [found.message]
-    return false(found.reason, "; ".join([*of_pod, *missing]))
+    pod_messages = [] if found.reason == Reason.NO_PODS else [found.message]
+    return false(found.reason, "; ".join([*pod_messages, *missing]))
 
 
 def _main_fact(outcome: Outcome, after: HotUpgradeStatus) -> ConditionContent:

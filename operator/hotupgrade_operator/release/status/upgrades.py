@@ -287,8 +287,8 @@ def _writer(wanted: Wanted, plan: Plan, new: UpgradeRecord, last: UpgradeRecord)
     if not wanted.follows_workload:
         return wanted.seen.authors.artifact
     hold, written = wanted.seen.workload.hold.record, wanted.seen.workload.image_authors
-    of_image = written.get(wanted.app.name, Author())
-    return replace(of_image, user=hold.user if hold else "")
+    image_author = written.get(wanted.app.name, Author())
+    return replace(image_author, user=hold.user if hold else "")
 
 
 def _is_same(record: UpgradeRecord, version: UpgradeRecord) -> bool:

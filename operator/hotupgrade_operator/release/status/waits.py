@@ -33,8 +33,8 @@ def with_wait(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> HotUpgrade
 def wait_left(wanted: Wanted, status: HotUpgradeStatus, now: datetime) -> float:
     """Returns the seconds until the present wait ends, or 0. `waitEndsAt` has only whole seconds,
     which is too coarse for the first wave."""
-    of_wave = first_wave_left(wanted) - max(0.0, (now - wanted.now).total_seconds())
-    return max(0.0, of_wave if of_wave > 0 else -seconds_since(status.wait_ends_at, now))
+    wave_seconds = first_wave_left(wanted) - max(0.0, (now - wanted.now).total_seconds())
+    return max(0.0, wave_seconds if wave_seconds > 0 else -seconds_since(status.wait_ends_at, now))
 
 
 def _end_of_wait(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> str:

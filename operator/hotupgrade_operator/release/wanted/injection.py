@@ -156,8 +156,12 @@ def why_refused(
     if injected.admitted is None and not any(each.has_refused(injected) for each in quotas):
         return _refusal_without_quota(seen, injected, without) or before
     count = _needed_pods(seen)
-    short, anyway = (shortage(quotas, each, count, replaced) for each in (injected, without))
-    if short is None or (seen.is_labelled and anyway and anyway.pods <= short.pods):
+    short, without_injection = (
+        shortage(quotas, each, count, replaced) for each in (injected, without)
+    )
+    if short is None or (
+        seen.is_labelled and without_injection and without_injection.pods <= short.pods
+    ):
         are_compared = injected.admitted is not None and without.admitted is not None
         return before if before.startswith(CHANGES_APP) and not are_compared else ""
     return f"the injected pods do not fit: {short.message}"

@@ -108,15 +108,15 @@ def _cause(seen: Observation, spec: HotUpgradeSpec, memory: Memory, now: datetim
 
 
 def _begin(seen: Observation, program: str, memory: Memory, cause: str, now: datetime) -> Memory:
-    last, of_hold = memory.restart, seen.workload.hold.new_settings
-    settings = of_hold or TemplateSettings()
+    last, held_settings = memory.restart, seen.workload.hold.new_settings
+    settings = held_settings or TemplateSettings()
     used = (restart_of(each.revision) for each in memory.history)
     restart = Restart(
         number=max(int(now.timestamp()), last.number + 1, max(used, default=0) + 1),
         program=program,
         cause=cause,
-        template=of_hold.digest if of_hold else "",
-        is_repeated=of_hold is not None and of_hold.digest == last.template,
+        template=held_settings.digest if held_settings else "",
+        is_repeated=held_settings is not None and held_settings.digest == last.template,
         held_variables=sorted(settings.env),
         held_annotations=sorted(settings.annotations),
         variables=sorted({*last.variables, *settings.env}),

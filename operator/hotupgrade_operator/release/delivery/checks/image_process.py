@@ -86,8 +86,8 @@ def uses_signal_of_image(facts: ImageFacts) -> bool:
 def stop_signal(facts: ImageFacts, pod: PodObservation) -> str:
     """Returns the stop signal of the pod's processes, or an empty text if it is not known."""
     config = facts.images.find(*_first_image(pod))
-    of_image = config.stop_signal if config else pod.stop_signal
-    return SIGNALS.get(_chosen_signal(facts) or of_image, "")
+    image_signal = config.stop_signal if config else pod.stop_signal
+    return SIGNALS.get(_chosen_signal(facts) or image_signal, "")
 
 
 def awaits_stop_signal(facts: ImageFacts, pod: PodObservation) -> bool:

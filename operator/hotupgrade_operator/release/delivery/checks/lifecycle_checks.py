@@ -90,7 +90,7 @@ def post_start_request(facts: Facts) -> Iterator[Finding]:
 def pre_stop_request(facts: Facts) -> Iterator[Finding]:
     """A process that stops first is the only one in its pod, so a hook's command cannot reach the
     new process."""
-    return pre_stop_hook(facts, is_alone=True)
+    return pre_stop_hook(facts, stops_first=True)
 
 
 def pre_stop_of_replica(facts: Facts) -> Iterator[Finding]:
@@ -103,10 +103,10 @@ def pre_stop_of_replica(facts: Facts) -> Iterator[Finding]:
         yield Finding(f"{facts.app.path}.lifecycle.preStop.exec", why)
 
 
-def pre_stop_hook(facts: Facts, is_alone: bool = False) -> Iterator[Finding]:
+def pre_stop_hook(facts: Facts, stops_first: bool = False) -> Iterator[Finding]:
     grace = facts.pod.termination_grace_period_seconds
     asked = Termination(facts.app.lifecycle.pre_stop, grace)
-    if found := asked.obstacle(facts.spec.handoff, is_alone):
+    if found := asked.obstacle(facts.spec.handoff, stops_first):
         field, why = found
         parent = facts.app.path if field.startswith("lifecycle.") else POD_SPEC
         yield Finding(f"{parent}.{field}", why, SET_IGNORE)
@@ -144,16 +144,16 @@ def _sign_of_tls(app: Container) -> str:
 
 def unusable_probe_or_hook(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
     """Checks the probes and hooks of a running pod, which may differ from the template's."""
-    is_alone = not pod.may_overlap
-    by_kubelet = is_alone and pod.twin is not None and not pod.restarts_in_place
-    if not by_kubelet and (found := pod.termination.obstacle(spec.handoff, is_alone)):
+    stops_first = not pod.may_overlap
+    by_kubelet = stops_first and pod.twin is not None and not pod.restarts_in_place
+    if not by_kubelet and (found := pod.termination.obstacle(spec.handoff, stops_first)):
         return f"{pod.name}: {Finding(*found, SET_IGNORE).text}"
     notes = unusable_notes(pod.probe_note, pod.liveness_note, pod.startup_note)
-    gone = cleared_state(stop=is_alone, new_container=by_kubelet)
+    cleared = cleared_state(stop=stops_first, new_container=by_kubelet)
     notes |= {
         name: f"it would see the {state} of the old one"
         for name, state in pod.record.shared_state.items()
-        if state not in gone
+        if state not in cleared
     }
     if not notes or spec.health.replaces_probes:
         return ""

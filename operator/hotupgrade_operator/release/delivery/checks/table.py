@@ -213,17 +213,20 @@ POD_CHECKS: dict[
 @lru_cache(maxsize=16)  # the facts rarely change between the reconciles of a release
 def delivery(facts: Facts) -> Delivery:
     """A reconcile chooses the way once, in wanted/find.py, and reads `wanted.delivery`."""
-    is_whole, of_overlap = facts.scope is OciScope.IMAGE, _run_checks(facts, STOP_FIRST_CHECKS)
+    is_whole, overlap_findings = (
+        facts.scope is OciScope.IMAGE,
+        _run_checks(facts, STOP_FIRST_CHECKS),
+    )
     hot = Way.TWIN if is_whole else Way.SIDE_BY_SIDE
-    if reasons := tuple(each for each in of_overlap if not each.finding.warning):
-        hot, of_overlap = Way.KEEPER if is_whole else Way.STOP_FIRST, []
+    if reasons := tuple(each for each in overlap_findings if not each.finding.warning):
+        hot, overlap_findings = Way.KEEPER if is_whole else Way.STOP_FIRST, []
     checks = [check for check in CHECKS if hot in check.excludes]
-    found = of_overlap + _run_checks(facts, checks)
+    found = overlap_findings + _run_checks(facts, checks)
     obstacles = tuple(_with_reason(each, reasons) for each in found if not each.finding.warning)
     # A pod is made to stop first only for what its template shows.
     if not obstacles and (admitted := facts.as_admitted()):
-        of_pod = _run_checks(admitted, checks if reasons else [*STOP_FIRST_CHECKS, *checks])
-        obstacles = tuple(_as_admitted(each) for each in of_pod if not each.finding.warning)
+        pod_findings = _run_checks(admitted, checks if reasons else [*STOP_FIRST_CHECKS, *checks])
+        obstacles = tuple(_as_admitted(each) for each in pod_findings if not each.finding.warning)
     otherwise = Way.ROLLING if facts.spec.strategy.may_roll else None
     goes_back = overlap_checks.goes_back(facts)
     can_replace = _can_replace_pods(facts, keeps_data=bool(reasons) and not goes_back)
@@ -333,8 +336,8 @@ def pod_obstacles(wanted: Wanted, rollout_states: RolloutStates) -> Obstacles:
         FallbackReason.HAND_OVER_FAILED, Finding("", text, id=found[failed[0]].finding.id)
     )
     found |= dict.fromkeys(failed, counted)
-    did_harm = any(map(killed_for_memory, rollout_states.at(RolloutState.FAILED)))
-    if len(failed) < wanted.spec.strategy.fallback_after and not did_harm:
+    was_oom_killed = any(map(killed_for_memory, rollout_states.at(RolloutState.FAILED)))
+    if len(failed) < wanted.spec.strategy.fallback_after and not was_oom_killed:
         return found
     return {pod.name: found.get(pod.name, counted) for pod, _ in left}  # the others would fail too
 

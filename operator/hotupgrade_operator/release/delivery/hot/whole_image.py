@@ -273,9 +273,9 @@ def _split_cpu(pod: PodObservation, twin: TwinPod) -> list[RequestCpu]:
     return [RequestCpu(pod, _requests(twin, half))]
 
 
-def _requests(twin: TwinPod, of_twin: int) -> dict[str, int]:
+def _requests(twin: TwinPod, twin_millicores: int) -> dict[str, int]:
     total = twin.app.millicores + twin.twin.millicores
-    return {twin.app.name: total - of_twin, twin.twin.name: of_twin}
+    return {twin.app.name: total - twin_millicores, twin.twin.name: twin_millicores}
 
 
 def _reset_idle_twin(pod: PodObservation, twin: TwinPod, now: datetime) -> list[TwinAction]:

@@ -63,8 +63,8 @@ UNAVAILABLE = "too few pods of the workload are available"
 def pods_missing_injection(wanted: Wanted) -> list[tuple[AssessedPod, str]]:
     """Returns the pods that lack something that a new pod gets, each with what that is."""
     # The webhook knows these reasons.
-    is_alone = any(each.check for each in wanted.delivery.reasons)
-    return [(p, why) for p in wanted.live_pods if (why := _what_is_missing(wanted, p, is_alone))]
+    stops_first = any(each.check for each in wanted.delivery.reasons)
+    return [(p, why) for p in wanted.live_pods if (why := _what_is_missing(wanted, p, stops_first))]
 
 
 def replaceable_pods(wanted: Wanted) -> list[tuple[AssessedPod, str]]:
@@ -99,7 +99,7 @@ def find_replacement(wanted: Wanted) -> Fallback | None:
         token = TOKEN + hashlib.sha256(pod.uid.encode()).hexdigest()[:16]
         token = last.token if last.token.startswith(TOKEN) else token
         return Fallback(Replacement.DUE, cause, message, token, cause_id=cause_id)
-    is_first = not _is_of_single_pods(last)
+    is_first = not _replaces_single_pods(last)
     if isinstance(step := _next_pods(wanted, pods, is_first=is_first), str):
         return later if _is_changing(wanted) else None
     newest = max(pod.created for pod in wanted.pods) if is_first else _newest_before(last)
@@ -121,7 +121,7 @@ def is_successor_overdue(wanted: Wanted) -> bool:
     """Returns whether a replacement has waited for a new pod for progressDeadlineSeconds. That pod
     may find no node, or a quota may refuse it. Each new pod restarts the timer."""
     last, pods = wanted.memory.rollout, wanted.live_pods
-    has_begun = _has_rolled(wanted.seen.workload, last) or _is_of_single_pods(last)
+    has_begun = _has_rolled(wanted.seen.workload, last) or _replaces_single_pods(last)
     waits = _is_under_way(wanted) or not all(pod.runs for pod in pods)
     since = max([last.time, *(pod.created for pod in pods)])
     is_late = seconds_since(since, wanted.now) >= wanted.spec.progress_deadline_seconds
@@ -131,7 +131,9 @@ def is_successor_overdue(wanted: Wanted) -> bool:
 def why_kept(wanted: Wanted) -> str:
     """Returns why pods of `pods_missing_injection` stay, if the spec asks for new ones."""
     last, pods = wanted.memory.rollout, [pod for pod, _ in pods_missing_injection(wanted)]
-    is_asked = wanted.spec.missed_injection is MissedInjection.REPLACE or _is_of_single_pods(last)
+    is_asked = wanted.spec.missed_injection is MissedInjection.REPLACE or _replaces_single_pods(
+        last
+    )
     if not (pods and (is_asked or wanted.seen.budgets) and _may_replace_any(wanted)):
         return ""
     return _why_abandoned(wanted) or _why_none_is_next(wanted, pods)
@@ -161,7 +163,7 @@ def attachments(wanted: Wanted) -> list[AttachPods]:
     others = [pod for pod in wanted.pods if not (is_detached(pod.labels) or pod.terminating)]
     is_done = len(others) >= replicas and all(p.health is PodHealth.AVAILABLE for p in others)
     is_released = wanted.release.holds_rollout or wanted.is_under_way
-    if is_done or is_released or not _is_of_single_pods(last):
+    if is_done or is_released or not _replaces_single_pods(last):
         return [AttachPods(pods)]
     is_late = seconds_since(last.time, wanted.now) >= wanted.spec.progress_deadline_seconds
     # The ReplicaSet would delete an unready peer.
@@ -179,7 +181,7 @@ def may_stay(seen: Observation, last: Rollout) -> bool:
     """Returns whether the operator already does what it can about pods without a launcher, so that
     no release has to wait for them. Their replacements may miss the webhook again, and a
     PodDisruptionBudget may keep the pods forever."""
-    return _has_rolled(seen.workload, last) or _is_of_single_pods(last) or bool(seen.budgets)
+    return _has_rolled(seen.workload, last) or _replaces_single_pods(last) or bool(seen.budgets)
 
 
 def has_succeeded(wanted: Wanted) -> bool:
@@ -201,7 +203,7 @@ def _has_rolled(workload: Workload, last: Rollout) -> bool:
     return last.token.startswith(TOKEN) and not rolling.had_no_effect(workload, last)
 
 
-def _is_of_single_pods(last: Rollout) -> bool:
+def _replaces_single_pods(last: Rollout) -> bool:
     return last.token.startswith(SINGLE_PODS)
 
 
@@ -213,7 +215,7 @@ def _newest_before(last: Rollout) -> str:
 
 def _is_under_way(wanted: Wanted) -> bool:
     workload, last = wanted.seen.workload, wanted.memory.rollout
-    if not _is_of_single_pods(last):
+    if not _replaces_single_pods(last):
         return _has_rolled(workload, last) and rolling.is_under_way(wanted)
     pods = [pod.labels for pod in wanted.pods if not pod.terminating]
     has_surplus = len(pods) > (workload.replicas or 0) and any(map(is_attached_again, pods))
@@ -226,7 +228,7 @@ def _why_abandoned(wanted: Wanted, *, may_take_effect: bool = False) -> str:
     last, pods = wanted.memory.rollout, [pod for pod, _ in pods_missing_injection(wanted)]
     if all(is_attached_again(pod.labels) for pod in pods):
         return "it was detached once, and had to return before a successor was available"
-    is_new = _is_of_single_pods(last) and any(pod.created > _newest_before(last) for pod in pods)
+    is_new = _replaces_single_pods(last) and any(pod.created > _newest_before(last) for pod in pods)
     if is_new or _has_rolled(wanted.seen.workload, last):
         return "pods were replaced once, and that did not help"
     if _was_refused(wanted) and not may_take_effect:
@@ -239,7 +241,7 @@ def _why_abandoned(wanted: Wanted, *, may_take_effect: bool = False) -> str:
 def _was_refused(wanted: Wanted) -> bool:
     """Returns whether a single pod is left after all tries to replace it."""
     last = wanted.memory.rollout
-    is_last = _is_of_single_pods(last) and last.count >= rolling.MAX_TRIES
+    is_last = _replaces_single_pods(last) and last.count >= rolling.MAX_TRIES
     return is_last and any(
         last.token.endswith(f"/{pod.uid}") for pod, _ in pods_missing_injection(wanted)
     )
@@ -247,7 +249,9 @@ def _was_refused(wanted: Wanted) -> bool:
 
 def _has_just_tried(wanted: Wanted) -> bool:
     last = wanted.memory.rollout
-    return _is_of_single_pods(last) and seconds_since(last.time, wanted.now) < rolling.RETRY_SECONDS
+    return (
+        _replaces_single_pods(last) and seconds_since(last.time, wanted.now) < rolling.RETRY_SECONDS
+    )
 
 
 def _is_too_early(wanted: Wanted, pod: AssessedPod) -> bool:
@@ -275,7 +279,7 @@ def _is_changing(wanted: Wanted) -> bool:
         return any(time and seconds_since(time, wanted.now) < seconds for time in times)
 
     down = [max(pod.created, pod.unready_since) for pod in pods if pod.may_become_ready]
-    if _is_of_single_pods(last) and len(wanted.live_pods) < wanted.delivery.rules.replicas:
+    if _replaces_single_pods(last) and len(wanted.live_pods) < wanted.delivery.rules.replicas:
         down.append(last.time)
     settled = SETTLE_SECONDS + wanted.seen.workload.min_ready_seconds
     settles = is_recent([pod.ready_since for pod in pods], settled)
@@ -283,7 +287,7 @@ def _is_changing(wanted: Wanted) -> bool:
     return warms_up or settles or is_recent(down, wanted.spec.progress_deadline_seconds)
 
 
-def _what_is_missing(wanted: Wanted, pod: AssessedPod, is_alone: bool) -> str:
+def _what_is_missing(wanted: Wanted, pod: AssessedPod, stops_first: bool) -> str:
     if why := wrong_image.problem(wanted, pod):
         return why
     if wanted.memory.injection.misled:
@@ -301,16 +305,16 @@ def _what_is_missing(wanted: Wanted, pod: AssessedPod, is_alone: bool) -> str:
     if wanted.scope is OciScope.IMAGE and pod.twin is None and not pod.no_twin:
         return missing_twin(pod)
     needs_gate = pod.twin is not None or not pod.probes_are_gated
-    if is_alone and needs_gate and not pod.record.stop_first:
+    if stops_first and needs_gate and not pod.record.stop_first:
         return "it was not created to stop first"
     return pod.missing_from_spec
 
 
 def _may_replace_any(wanted: Wanted) -> bool:
     injection = wanted.memory.injection
-    is_pointless = (wanted.forecast.obstacles or injection.problem) and not injection.misled
+    would_not_help = (wanted.forecast.obstacles or injection.problem) and not injection.misled
     cannot_roll = wanted.release.holds_rollout or wanted.seen.workload.unrollable
-    return not (cannot_roll or _keeps_pods(wanted.spec) or is_pointless)
+    return not (cannot_roll or _keeps_pods(wanted.spec) or would_not_help)
 
 
 def _keeps_pods(spec: HotUpgradeSpec) -> bool:
@@ -322,7 +326,7 @@ def _may_replace(wanted: Wanted, pod: AssessedPod) -> bool:
     if spec.missed_injection is MissedInjection.REPLACE and pod.created >= spec.replaces_since:
         return True
     is_first = pod.record.without_spec and wanted.seen.generation == 1
-    if _is_of_single_pods(last):  # one pod after the other may take longer than the limit
+    if _replaces_single_pods(last):  # one pod after the other may take longer than the limit
         now -= timedelta(seconds=seconds_since(_newest_before(last), now))
     return is_first and seconds_since(pod.created, now) < INSTALL_SECONDS
 

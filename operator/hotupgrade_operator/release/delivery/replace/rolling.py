@@ -209,10 +209,10 @@ def _remaining_obstacle(
     targets = {pod.name: stable_target(memory, pod) if rollback else target for pod in left.pods}
     # These pods do not respond, but have the revision that a new pod would get.
     unresponsive = (pod for pod in left.at(RolloutState.UNREACHABLE) if not pod.node_is_lost)
-    have_it = {
+    have_target = {
         pod.name for pod in unresponsive if pod.committed_revision == targets[pod.name].revision
     }
-    lacking = left.where(lambda pod: pod.name not in have_it or lacks_former_image(wanted, pod))
+    lacking = left.where(lambda pod: pod.name not in have_target or lacks_former_image(wanted, pod))
     waiting = lacking.at(RolloutState.WAITING)
     short = {
         p.name: why for p in waiting if (why := _persistent_shortage(wanted, p, targets[p.name]))

@@ -90,9 +90,11 @@ def needs_launcher(wanted: Wanted) -> bool:
 def find_fallback(wanted: Wanted, target: Target, rollout_states: RolloutStates) -> Fallback | None:
     """Returns None if no pod is replaced while the rollout is held."""
     reason, message, cause_id = str(Reason.ROLLOUT_UNDER_WAY), "step by step", ""
-    if back := pods_to_roll_back(wanted, target):
-        message = f"{len(back)} go back to the last good image"
-        if not wanted.delivery.rules.unavailable and (kept := _in_good_replica_set(wanted, back)):
+    if to_roll_back := pods_to_roll_back(wanted, target):
+        message = f"{len(to_roll_back)} go back to the last good image"
+        if not wanted.delivery.rules.unavailable and (
+            kept := _in_good_replica_set(wanted, to_roll_back)
+        ):
             message += f"; maxUnavailable lets no pod stop, so {min(kept)} stays: delete it"
     elif not applies(wanted, target, rollout_states):
         return None
@@ -106,14 +108,16 @@ def find_fallback(wanted: Wanted, target: Target, rollout_states: RolloutStates)
 def actions(wanted: Wanted, target: Target) -> list[ReplacePods]:
     """Replaces only as many pods as the stored hold allows, because the webhook reads the hold to
     choose the image of each new pod."""
-    hold, back = wanted.seen.workload.hold, pods_to_roll_back(wanted, target)
+    hold, to_roll_back = wanted.seen.workload.hold, pods_to_roll_back(wanted, target)
     new = _pods_with_image(wanted, target.image) if target.image == wanted.image_of_hold else []
-    needs_deletion = bool(back) and back == _in_good_replica_set(wanted, back)
+    needs_deletion = bool(to_roll_back) and to_roll_back == _in_good_replica_set(
+        wanted, to_roll_back
+    )
     if wanted.kind.has_replica_sets and not needs_deletion:
         present = len(wanted.active_pods)
         is_scaled = len(new) == hold.replaced and present == wanted.delivery.rules.replicas
-        return [] if is_scaled and not back else [ReplacePods()]
-    rules, pods = wanted.delivery.rules, _next_pods(wanted, {pod.name for pod in new}, back)
+        return [] if is_scaled and not to_roll_back else [ReplacePods()]
+    rules, pods = wanted.delivery.rules, _next_pods(wanted, {pod.name for pod in new}, to_roll_back)
     budget = Budget.of(wanted.pods, rules.replicas, rules.unavailable)
     chosen = budget.take(pods[: rules.unavailable])
     return [ReplacePods(chosen)] if chosen else []
@@ -133,13 +137,13 @@ def _pods_with_image(wanted: Wanted, image: str) -> list[AssessedPod]:
     return [pod for pod in created if program_of(pod.committed_revision) == IMAGE_REVISION]
 
 
-def _next_pods(wanted: Wanted, new: set[str], back: set[str]) -> list[AssessedPod]:
+def _next_pods(wanted: Wanted, new: set[str], to_roll_back: set[str]) -> list[AssessedPod]:
     """Chooses the pods to delete, those of a StatefulSet from its highest ordinal."""
     count, rules = wanted.seen.workload.hold.replaced, wanted.delivery.rules
     pods = sorted(wanted.active_pods, key=lambda pod: rules.replacement_order(pod.name, pod.ready))
     missing = max(0, rules.replicas - len(pods))
-    if back:
-        return sorted((pod for pod in pods if pod.name in back), key=lambda pod: pod.ready)
+    if to_roll_back:
+        return sorted((pod for pod in pods if pod.name in to_roll_back), key=lambda pod: pod.ready)
     if rules.is_ordered:
         return [] if missing else [pod for pod in pods[:count] if pod.name not in new]
     old = [pod for pod in pods if pod.name not in new]

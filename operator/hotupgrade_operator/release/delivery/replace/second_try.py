@@ -24,8 +24,8 @@ def failed_beside_old_process(pod: AssessedPod) -> Progress | None:
     """Returns the pod's last upgrade if its new process has failed, and the old process may be to
     blame."""
     last = failed_hand_over(pod)
-    is_excused = last is not None and last.message.startswith(BESIDE_OLD_PROCESS)
-    return last if is_excused else killed_for_memory(pod)
+    may_blame_old_process = last is not None and last.message.startswith(BESIDE_OLD_PROCESS)
+    return last if may_blame_old_process else killed_for_memory(pod)
 
 
 def failed_under_traffic(pod: AssessedPod) -> tuple[str, str] | None:

@@ -224,10 +224,10 @@ def _without_displaced_pods(
     first = takewhile(
         lambda each: each[1] not in BUSY, stop_first.in_stop_order(wanted, rollout_states)
     )
-    without_place = {
+    without_slot = {
         pod.name for pod, rollout_state in first if rollout_state is RolloutState.WAITING
     }
-    return rollout_states.where(lambda pod: pod.name not in without_place)
+    return rollout_states.where(lambda pod: pod.name not in without_slot)
 
 
 def _may_end_upgrade(decision: Decision, pod: AssessedPod) -> bool:
@@ -324,8 +324,8 @@ def _configuration(
     reads_volumes = wanted.release is Release.NAMED and pod.record.mounts_objects
     if not (restart.number or reads_volumes):
         return None
-    today = {name: app.environment.values.get(name) for name in restart.variables}
-    variables = {name: value for name, value in today.items() if value is not None}
+    current = {name: app.environment.values.get(name) for name in restart.variables}
+    variables = {name: value for name, value in current.items() if value is not None}
     written = hold.good_settings.env if hold and hold.good_settings else {}
     good = variables | {n: v.replace("$$", "$") for n, v in written.items() if n in variables}
     own = uses_own_program(pod, revision, target.image)

@@ -91,18 +91,21 @@ def withhold(
     if traffic.weight == 100:
         last = _last_stop(wanted, traffic, actions)
         return [each for each in actions if each is not last], set()
-    apart, settled = are_tracks_separated(wanted.seen, traffic), wanted.seen.route.settled_pods
+    are_separated, settled = (
+        are_tracks_separated(wanted.seen, traffic),
+        wanted.seen.route.settled_pods,
+    )
     kept, leaving = list[Action](), set[str]()
     for each in actions:
         if isinstance(each, SetWeight | SetPermit) and _sends_traffic_to(each, traffic.canary):
             has_label = each.pod.revision_label == traffic.canary and each.pod.name in settled
-            if not (has_label and apart):
+            if not (has_label and are_separated):
                 leaving.add(each.pod.name)
                 continue
         # In mode Signal, the new process serves at once, so the pod's label can change only
         # afterwards.
         starts = isinstance(each, StartUpgrade) and each.target.revision == traffic.canary
-        if apart or not starts or wanted.spec.handoff.signal is None:
+        if are_separated or not starts or wanted.spec.handoff.signal is None:
             kept.append(each)
     return kept, leaving
 

@@ -212,8 +212,8 @@ def _weights(wanted: Wanted, plan: Plan) -> Weights:
 def _share(pod: AssessedPod, revision: str) -> int:
     """Returns the percentage of the pod's new connections that the revision gets."""
     if pod.state is PodState.HOLDING:
-        of_old = 100 - pod.weight if pod.revision == revision else 0
-        return pod.weight if pod.upgrade_to(revision) else of_old
+        old_share = 100 - pod.weight if pod.revision == revision else 0
+        return pod.weight if pod.upgrade_to(revision) else old_share
     if pod.state in AFTER_SWITCH:
         return 100 if pod.upgrade_to(revision) else 0
     return 100 if pod.ready and pod.revision == revision else 0

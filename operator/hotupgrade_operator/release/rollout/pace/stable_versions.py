@@ -124,5 +124,5 @@ def _own_image(wanted: Wanted) -> str:
     if hold and any(pod.origin != hold.good_image for pod in pods):
         return ""  # the image would skip its steps, only because the other pods are missing
     ref = pods[0].base_image
-    all_have_it = all(pod.ready and pod.base_image == ref for pod in pods)
-    return ref if all_have_it and runs_its_image(pods[0], ref) else ""
+    all_have_image = all(pod.ready and pod.base_image == ref for pod in pods)
+    return ref if all_have_image and runs_its_image(pods[0], ref) else ""

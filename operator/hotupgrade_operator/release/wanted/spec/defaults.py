@@ -214,8 +214,8 @@ def _is_folder(
     if memory.defaults.is_folder or memory.image.differences > 1:
         return True
     app = workload.app(spec.container)
-    of_image = (c.command(bool(app.args)) for c in memory.image_configs if c.ref == app.image)
-    command = app.command or spec.command or next(filter(None, of_image), ())
+    image_commands = (c.command(bool(app.args)) for c in memory.image_configs if c.ref == app.image)
+    command = app.command or spec.command or next(filter(None, image_commands), ())
     return _runs_scripts(" ".join((*command, *app.args)).split()) or any(map(_found_folder, pods))
 
 
