@@ -117,7 +117,7 @@ async def test_pod_that_is_older_than_its_hot_upgrade_is_known_by_injections_not
     wanted = await observed(alone, injected, command=["/srv"], handoff={"stopSignal": "SIGUSR1"})
     one, other = wanted.pods
     assert (one.injected, other.injected) == (False, True)
-    assert "a new pod gets a launcher" in one.outdated
+    assert "a new pod gets a launcher" in one.no_launcher_reason
     assert "stopSignal" in other.outdated_settings
 
 
