@@ -4,6 +4,7 @@ import pytest
 
 from hotupgrade_api.strategy import EarlyStart, Strategy
 from hotupgrade_operator.controller.act import agent_commands
+from hotupgrade_operator.release.delivery.checks.table import delivery
 from hotupgrade_operator.release.model.actions import (
     Action,
     Promote,
@@ -35,6 +36,9 @@ def decide(w: World) -> list[Action]:
 
 
 def calls_of_release(pods: int, last_command: type[Action]) -> int:
+    # A lookup compares the entries that earlier releases have left, as often as the hash seed
+    # happens to cause. Those calls would count.
+    delivery.cache_clear()
     strategy = Strategy(early_start=EarlyStart(first_wave_seconds=5), max_concurrent="50%")
     w, calls, sent = world(GOOD, pods, strategy=strategy), Calls(), set()
     for seconds in SECONDS:
