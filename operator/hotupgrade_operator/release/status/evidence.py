@@ -14,7 +14,7 @@ OWN_ROLLOUT = (
     "back, or has not seen it; docs/analysis.md says which rolling updates are watched"
 )
 NO_READING = (
-    "the release ended before an agent had reported its counts; raise "
+    "the release ended before an agent had reported its counts; if the workload had pods, raise "
     "spec.handoff.rollbackWindowSeconds, or look at the operator's log"
 )
 
