@@ -26,6 +26,8 @@ class Counted:
     def __init__(self, world, old=0.0, new=0.0, load=10):
         self.world, self.old, self.new, self.load = world, old, new, load
         self.answers_with = None  # in place of the counts
+        self.reading_seconds = 0  # an agent repeats its last reading for so long
+        self._readings = {}
         self.loop, self.watcher = SimulatedLoop(), RequestWatcher(self)
         self.actions, self.calls, self.connections = [], 0, 0
         self._first = {_process(pod, pod.agent.revision) for pod in world.seen.pods}
@@ -104,9 +106,14 @@ class Counted:
         pod = next((each for each in self.world.seen.pods if each.uid == uid), None)
         if pod is None:
             raise AgentUnreachable("the pod is gone")
-        return await self.answers_with() if self.answers_with else self._answer(pod)
+        if self.answers_with:
+            return await self.answers_with()
+        last, now = self._readings.get(uid), self.world.now.timestamp()
+        if last is None or now >= last.read_at + self.reading_seconds:
+            self._readings[uid] = msgspec.structs.replace(self._reading(pod), read_at=now)
+        return msgspec.json.encode(self._readings[uid])
 
-    def _answer(self, pod):
+    def _reading(self, pod):
         progress, serving = pod.progress, pod.agent.revision
         if progress is None or progress.state in FINAL:
             has_replaced = progress and progress.state is PodState.COMMITTED
@@ -122,7 +129,7 @@ class Counted:
                 baseline=self._counts(pod, progress.previous_revision),
                 new=self._counts(pod, progress.revision),
             )
-        return msgspec.json.encode(counts)
+        return counts
 
     def _counts(self, pod, revision):
         process = _process(pod, revision)

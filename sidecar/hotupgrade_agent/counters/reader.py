@@ -52,6 +52,21 @@ class Processes:
     is_split: bool = False  # both processes serve traffic
 
 
+@dataclass(frozen=True)
+class _Accepted:
+    """The connections of the new process, at the first and the last reading of its counters. Those
+    outside of these readings would pass for requests that the app has not counted."""
+
+    since: float | None = None
+    first: int = 0
+    increase: int = 0
+
+    def after(self, span: Span | None, accepted: int) -> _Accepted:
+        if span and span.since == self.since:
+            return replace(self, increase=accepted - self.first)
+        return _Accepted(span.since if span else None, accepted)
+
+
 def processes(status: LauncherStatus, upgrade_id: str) -> Processes:
     """Pure. Until the launcher has the upgrade, the process that serves is the old one."""
     readable = {each.number: each for each in status.generations if each.state in LISTENS}
@@ -66,7 +81,8 @@ def processes(status: LauncherStatus, upgrade_id: str) -> Processes:
 
 class Reader:
     """Reads the counters during one upgrade, or between upgrades if `upgrade_id` is empty.
-    `scrapes` counts the connections that the reader has made."""
+    `scrapes` counts the connections that the reader has made, and `scrape_seconds` is the duration
+    of the last scrape."""
 
     def __init__(
         self,
@@ -79,6 +95,7 @@ class Reader:
         connections: Connections | None = None,
     ) -> None:
         self.upgrade_id, self.search, self.scrapes = upgrade_id, search, 0
+        self.scrape_seconds = 0.0
         self._probes, self._pod_ip, self._scrape = probes, pod_ip, scrape
         self._old, self._new, self._sidecar = (
             CounterFinder(self._scrape_and_count) for _ in range(3)
@@ -92,6 +109,7 @@ class Reader:
         # The time of the last snapshot, and both processes' requests by then.
         self._last_snapshot: tuple[float, int, int] | None = None
         self._last, self._now = Processes(), 0.0
+        self._accepted = _Accepted()
         self._searched: ProcessGeneration | None = None
         self._is_signal = False
 
@@ -175,6 +193,7 @@ class Reader:
             if new.is_other_counter:
                 tally = replace(tally, new=None)
             tally = tally.with_new(now.new.started_at, new.counts, clock())
+            self._accepted = self._accepted.after(tally.new, now.new.accepted or 0)
         self._app = tally
 
     async def _read_old(self, now: Processes) -> Result | None:
@@ -252,11 +271,11 @@ class Reader:
     def _doubt(self, span: Span, unanswered: Unanswered) -> str:
         """Describes signs that do not prove a failure, but mean that the version must not be
         reported as watched."""
-        counted, new, before = span.increase.requests, self._last.new, self._app.before
+        counted, before = span.increase.requests, self._app.before
         if unanswered.seen >= max(MIN_FAILURES, DOUBTED_SHARE * counted):
             return f"has left {unanswered.seen} connections to a pod without an answer"
         own = self.scrapes + (self._now - span.since + 1) * PROBES_PER_SECOND * len(self._probes)
-        arrived = round(((new and new.accepted) or 0) - own)
+        arrived = round(self._accepted.increase - own)
         has_counted = before is not None and before.last.requests >= MIN_CONNECTIONS
         if has_counted and arrived >= MIN_CONNECTIONS and counted < DOUBTED_SHARE * arrived:
             return (
@@ -305,7 +324,10 @@ class Reader:
 
     async def _scrape_and_count(self, wanted: ScrapeRequest) -> Reading | ScrapeFailure:
         self.scrapes += 1
-        return await self._scrape(wanted)
+        clock = asyncio.get_running_loop().time
+        began, answer = clock(), await self._scrape(wanted)
+        self.scrape_seconds = clock() - began
+        return answer
 
 
 def _on_page(result: Result | None) -> int | None:

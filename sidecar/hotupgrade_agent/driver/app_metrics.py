@@ -135,7 +135,7 @@ class AppMetrics:
 
     async def _read(self, reader: Reader) -> None:
         while self._is_due:
-            self._is_due, began = False, monotonic()
+            self._is_due = False
             if (journal := self._upgrade.journal) and journal.in_gap:
                 return
             try:
@@ -147,7 +147,8 @@ class AppMetrics:
                 log.exception("cannot read the app's metrics")
                 return
             self._serving, self._read_at = serving_revision(status), self._upgrade.clock()
-            self._cooldown_until = monotonic() + COOLDOWN_FACTOR * (monotonic() - began)
+            # A first reading has several scrapes. A pause for all of them could outlast the window.
+            self._cooldown_until = monotonic() + COOLDOWN_FACTOR * reader.scrape_seconds
 
 
 def _if_in_progress(journal: Journal | None) -> Journal | None:

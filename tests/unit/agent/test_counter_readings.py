@@ -263,3 +263,10 @@ async def test_connections_without_an_answer_are_no_errors_if_they_are_usual_few
 async def test_version_that_answers_and_counts_nothing_is_only_doubted():
     found = await after_five_seconds(accepted=30)
     assert (found.new, found.doubt.partition(":")[0]) == (None, "has stopped counting")
+
+
+async def test_connections_before_a_late_first_reading_raise_no_doubt():
+    pod = Pod()
+    await pod.read(0, old=counts(500))
+    found = await pod.read(100, old=counts(600), new=counts(200), accepted=200)
+    assert (found.new, found.doubt) == (counts(0), "")

@@ -60,16 +60,20 @@ class _Watch:
     latest: ErrorsStatus = NO_ERRORS
     reported: ErrorsStatus = NO_ERRORS
     task: asyncio.Task[None] | None = None
+    read_at: dict[str, float] = field(default_factory=dict)  # of each new pod's last reading
 
     def take(self, answers: list[Answer], now: float, age: float) -> None:
         """Adds the answers. `now` is by the event loop's clock, and `age` is the number of seconds
         after `since`."""
         survey = self.survey
         self.findings = self.findings.after(survey, answers, now)
-        counted = {asked.pod.uid for asked, answer in answers if not isinstance(answer, str)}
+        counted = {a.pod.uid: each.read_at for a, each in answers if not isinstance(each, str)}
         if counted and survey.default:
             found = self.findings.comparisons[survey.default]
-            of_new_pod = any(each.pod.uid in counted for each in survey.new_pods)
+            # An agent repeats its last reading while it scrapes a large page. That proves nothing.
+            uids, before = [each.pod.uid for each in survey.new_pods], self.read_at
+            self.read_at = {uid: counted.get(uid, before.get(uid, 0.0)) for uid in uids}
+            of_new_pod = any(time != before.get(uid, 0.0) for uid, time in self.read_at.items())
             self.verdict = self.verdict.after_reading(now, found, of_new_pod=of_new_pod)
         status = self.findings.status(survey)
         # The time alone is no reason to write the status.

@@ -217,6 +217,14 @@ def test_rolling_update_that_ends_at_once_waits_for_its_verdict(counted, new, re
     assert (c.is_rejected(), c.errors.stable_requests > 600 * c.load) == (new > 0, True)
 
 
+def test_short_window_waits_for_the_readings_of_a_slow_page(counted):
+    handoff = Handoff(rollback_window_seconds=4)
+    c = counted(world(GOOD, 2, strategy=AT_ONCE, handoff=handoff), new=0.3)
+    c.reading_seconds = 5
+    c.run(2 * WINDOW, until=lambda: c.is_rejected() or is_stable(c)())
+    assert c.is_rejected()
+
+
 @pytest.mark.parametrize(("seconds", "restarts"), [(1, False), (1, True), (5, False)])
 def test_next_apply_makes_no_version_stable_that_has_no_good_verdict(counted, seconds, restarts):
     """After five seconds the watcher has found the errors, but no plan has seen that yet."""
