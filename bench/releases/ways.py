@@ -114,15 +114,16 @@ def _prepare_hot(more: Object, namespace: Namespace, workload: Object) -> None:
     namespace.until_condition("web", "Ready", "Upgraded")
 
 
-def _follows(scope: OciScope) -> Object:
-    return {"artifact": {"source": {"oci": {"scope": scope.value}}}}
+def _follows(**oci: str) -> Object:
+    """Without a scope, as in the manual, the pods get only the program's file."""
+    return {"artifact": {"source": {"oci": oci}}}
 
 
 def _prepare_without_command(namespace: Namespace, workload: Object) -> None:
     """As most charts: the operator must learn the command of each image."""
     container = app(workload)
     container["args"] = [*container.pop("command")[1:], *container.get("args", ())]
-    _prepare_hot(_follows(OciScope.PATH), namespace, workload)
+    _prepare_hot(_follows(), namespace, workload)
 
 
 def _name_binary(namespace: Namespace, version: Version) -> Change:
@@ -215,7 +216,7 @@ WAYS = {
     SURGE: Way(_create, partial(_roll, "100%")),
     "in-place": Way(_prepare_in_place, _change_in_place),
     "binary": Way(partial(_prepare_hot, {}), _name_binary, _until_ready),
-    "path": _following(partial(_prepare_hot, _follows(OciScope.PATH))),
+    "path": _following(partial(_prepare_hot, _follows())),
     "no-command": _following(_prepare_without_command),
-    "image": _following(partial(_prepare_hot, _follows(OciScope.IMAGE))),
+    "image": _following(partial(_prepare_hot, _follows(scope=OciScope.IMAGE.value))),
 }

@@ -122,9 +122,11 @@ class ImageWorld(World):
         return replace(ended, message=msgspec.json.encode(brought).decode())
 
 
-def image_world(artifact: Artifact, pods: int = 3, **more: object) -> ImageWorld:
+def image_world(
+    artifact: Artifact, pods: int = 3, command: tuple[str, ...] = ("/app/server",), **more: object
+) -> ImageWorld:
     made = world(artifact, pods, **more)
-    containers = (Container("web", command=("/app/server",), image="app:1"),)
+    containers = (Container("web", command=command, image="app:1"),)
     return ImageWorld(replace(made.seen, workload=Workload(spec=template_of(*containers))))
 
 

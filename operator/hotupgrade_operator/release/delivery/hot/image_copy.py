@@ -6,7 +6,7 @@ contains all differences. If there is no such path, a rolling update delivers th
 
 The agent itself fetches files from a server. The files of a container image are copied by an
 ephemeral container with that image, and the agent waits for the copy. The copy starts during the
-comparison if the path is known from the spec or from the last release.
+comparison if the spec, the last release or the container's command suggests a path.
 """
 
 import hashlib
@@ -24,6 +24,7 @@ from hotupgrade_api.json_input import decode_or
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.revision import program_of, revision_of
 from hotupgrade_api.spec import HotUpgradeSpec
+from hotupgrade_operator.objects.init_command import may_be_compiled
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.records.image_container import (
     COMPARER,
@@ -37,7 +38,7 @@ from hotupgrade_operator.release.delivery.checks.workload_checks import SCOPE_FI
 from hotupgrade_operator.release.delivery.hot import image_check
 from hotupgrade_operator.release.delivery.replace import rolling
 from hotupgrade_operator.release.model.actions import Action, AddImageContainer, StartUpgrade
-from hotupgrade_operator.release.model.app_command import runner
+from hotupgrade_operator.release.model.app_command import named_path, runner
 from hotupgrade_operator.release.model.causes import NO_CAUSE, Cause, CauseId
 from hotupgrade_operator.release.model.image_source import (
     copied_source,
@@ -145,12 +146,13 @@ def _early_copiers(wanted: Wanted) -> Iterator[AddImageContainer]:
     does not leave each pod with a container that tries to pull it for ever.
     """
     waits, spec = wanted.resolution, wanted.spec
-    if not (isinstance(waits, Pulling) and waits.comparisons and spec.artifact):
+    artifact = wanted.seen.spec.artifact  # the spec in force has none before the first release
+    if not (isinstance(waits, Pulling) and waits.comparisons and artifact):
         return
     if spec.paused or not (spec.strategy.early_start and wanted.release.holds_rollout):
         return
-    comparison, last = waits.comparisons[0], copied_source(stable(wanted.memory).artifact)
-    path = comparison.wanted.path or (last.path if last else "")
+    comparison = waits.comparisons[0]
+    path = _likely_path(wanted, comparison.wanted)
     found = (pod.image_container(comparison.container) for pod in wanted.live_pods)
     pulled = next((each.image for each in found if each and not each.problem), "")
     if not (path and pulled and (image := name_with_digest(comparison.ref, pulled))):
@@ -158,8 +160,23 @@ def _early_copiers(wanted: Wanted) -> Iterator[AddImageContainer]:
     source = OciSource(ref=image, path=path)
     for pod in wanted.live_pods:
         is_needed = not (pod.copiers(source) or pod.first_image == comparison.ref)
-        if is_needed and _can_copy_early(pod, spec.artifact.size_limit_bytes):
+        if is_needed and _can_copy_early(pod, artifact.size_limit_bytes):
             yield _copier(wanted, pod, source, comparison.ref)
+
+
+def _likely_path(wanted: Wanted, asked: AppContainer) -> str:
+    """Returns the path that the spec names, the last release's, or the command's program.
+
+    A wrong guess delays the release. So there is none for an interpreter, and none with a written
+    scope, for which the comparison prefers the program's folder.
+    """
+    if asked.path:
+        return asked.path
+    if last := copied_source(stable(wanted.memory).artifact):
+        return last.path
+    program = named_path(wanted.seen.spec, wanted.seen.workload)
+    is_likely = asked.prefers_file and program.startswith("/") and may_be_compiled(program)
+    return program if is_likely else ""
 
 
 def _can_copy_early(pod: AssessedPod, max_bytes: int) -> bool:

@@ -5,6 +5,7 @@ from dataclasses import replace
 import msgspec
 import pytest
 
+from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.image_copy import AppContainer, CopyKind, CopyResult
 from hotupgrade_api.strategy import EarlyStart, Strategy, StrategyType
 from hotupgrade_operator.admission.injection.file_containers import comparer, lister
@@ -19,7 +20,13 @@ from tests.worlds.followed_image import (
     until_it_rolls,
     upgraded,
 )
-from tests.worlds.image_world import ImageWorld, digest, fail_with_other_libraries
+from tests.worlds.image_world import (
+    ImageWorld,
+    digest,
+    fail_with_other_libraries,
+    from_image,
+    image_world,
+)
 from tests.worlds.world import pod, spec
 
 OBSTACLE = "/usr/lib/libssl.so.3 differs, outside of /app"
@@ -76,10 +83,16 @@ def test_the_copier_comes_with_the_upgrade_command() -> None:
     assert [type(each) for each in w.decide().stages.pods[:2]] == [AddImageContainer, StartUpgrade]
 
 
-def comparing(strategy: Strategy, room_bytes: int = 1 << 40) -> ImageWorld:
-    """A second release, whose comparison has been added."""
-    w = upgraded()
-    w.apply(spec(FOLLOWS, strategy=strategy))
+def comparing(
+    strategy: Strategy,
+    room_bytes: int = 1 << 40,
+    before: ImageWorld | None = None,
+    artifact: Artifact = FOLLOWS,
+    lacks_scope: bool = False,
+) -> ImageWorld:
+    """A release whose comparison has been added. By default, it is the second one."""
+    w = before or upgraded()
+    w.apply(spec(artifact, strategy=strategy, lacks_scope=lacks_scope))
     w.settle(rounds=2)
     w.registry["app:3"] = digest(5)
     w.set_image("app:3")
@@ -117,6 +130,34 @@ def test_all_pods_copy_the_last_path_while_one_compares(path: str, copies: int) 
     w.run_containers()
     w.settle(rounds=45)
     assert (w.condition("Ready"), w.seen.status.image.path) == (("True", "Upgraded"), path)
+    assert sum(bool(each.copy) for each in w.added) == copies
+
+
+NO_SCOPE, WITH_PATH = {"lacks_scope": True}, {"artifact": from_image(ref="")}
+
+
+@pytest.mark.parametrize(
+    ("command", "written", "early", "copies"),
+    [
+        (("/app/server", "--verbose"), NO_SCOPE, ["/app/server"] * 3, 3),
+        (("/sbin/tini", "--", "/app/server"), NO_SCOPE, ["/app/server"] * 3, 3),
+        (("/entrypoint.sh",), NO_SCOPE, ["/entrypoint.sh"] * 3, 6),
+        (("/entrypoint.sh",), WITH_PATH, ["/app/server"] * 3, 3),
+        (("server",), NO_SCOPE, [], 3),
+        (("/usr/bin/java", "-jar", "/app/server"), NO_SCOPE, [], 3),
+        (("/app/server",), {}, [], 3),
+    ],
+)
+def test_the_first_release_copies_the_likely_path_while_one_pod_compares(
+    command: tuple[str, ...], written: dict[str, object], early: list[str], copies: int
+) -> None:
+    first = image_world(FOLLOWS, command=command)
+    first.settle()
+    w = comparing(EARLY, before=first, **written)
+    assert [each.path for each in report(w, image=PULLED)] == early
+    w.run_containers()
+    w.settle(rounds=45)
+    assert "a hot upgrade brought /app/server;" in w.message("Ready")
     assert sum(bool(each.copy) for each in w.added) == copies
 
 
