@@ -4,6 +4,7 @@ They are a process of their own, which can run in the network of a pod, behind i
 """
 
 import http.client
+import os
 import subprocess
 import sys
 import threading
@@ -56,7 +57,8 @@ def _send(address: str) -> None:
     def one() -> None:
         version = ask(address)
         with printing:
-            print(time.time(), version, flush=True)
+            # One write: a line that SIGTERM has cut after the time would count as a failure.
+            os.write(sys.stdout.fileno(), f"{time.time()} {version}\n".encode())
 
     with ThreadPoolExecutor(MOST_AT_ONCE) as pool:
         for _ in range(int(MOST_SECONDS * RATE)):
