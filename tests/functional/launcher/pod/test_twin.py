@@ -198,6 +198,33 @@ def test_taker_gives_up_an_unproven_version_after_the_giver_has_ended(
     assert versions(url(port)) == {"v1"}
 
 
+@pytest.mark.parametrize("mode", ["transparent", "activation"])
+def test_giver_reports_a_crash_while_the_taker_is_frozen(
+    containers: Pod, folder: Path, mode: str
+) -> None:
+    (app, twin), port = containers, free_port()
+    command, options = server(folder, "v1", f"127.0.0.1:{port}"), []
+    if mode == "activation":
+        command = [sys.executable, ACTIVATED]
+        options = ["--mode=activation", f"--listen=http=tcp://127.0.0.1:{port}"]
+    for container in containers:
+        container.run(command, options=options, capable=True)
+    app.serves()
+    twin.take(app, "u1")
+    twin.signal(signal.SIGSTOP)
+    app.kill_app()
+    app.wait_for("the crash", lambda s: 1 not in [g["number"] for g in living(s)])
+    twin.signal(signal.SIGCONT)
+    twin.wait_for(
+        "the restart", lambda s: "serving" in [g["state"] for g in living(s) if g["number"] != 1]
+    )
+    twin.say("rollback", upgrade="u1")
+    twin.becomes("idle")
+    app.serves()
+    with urllib.request.urlopen(url(port), timeout=20) as answer:
+        assert answer.status == 200
+
+
 @pytest.mark.long  # the link's timeout is a minute
 def test_dark_taker_exits_if_the_giver_freezes_in_its_turn(
     containers: Pod, port: int, folder: Path

@@ -101,14 +101,16 @@
 // No other lock is held while one of these is taken.
 //
 // No crash is handled while mu is held. So an action that must wait for the tracer to attach or detach does that
-// without mu; see ../process/tracer_wait.go. A holder of mu waits for the tracer or the other container only in these
-// cases:
+// without mu; see ../process/tracer_wait.go. In a move, the giver also waits without mu for its turn to change the
+// slots, and handles a crash before that turn comes; see ../listeners/turns.go. A holder of mu waits for the tracer or
+// the other container only in these cases:
 //
-//   - The release of a gap replaces the app's listeners, and a reexec detaches from the app. No process may start or be
-//     reaped in the middle of either. Both hold reaper.Pause, so no function in ptrace.Do can be waiting for mu, and
-//     both have a timeout.
-//   - In a move, the giver waits for its turn to change the slots, and the taker waits for the end of that turn; see
-//     pairing.Pair.TurnLocked. Handling a crash needs that turn too, because it frees slots and steers clients
-//     (invariant 11). The request for a turn already reports the giver's crashes. A turn lasts one round trip, unless a
-//     container is frozen.
+//   - The release of a gap replaces the app's listeners, and a reexec detaches from the app. Both do that work on the
+//     tracer's thread. No process may start or be reaped in the middle of either, so no crash could be handled without
+//     mu either. Both hold reaper.Pause, so no function in ptrace.Do can be waiting for mu, and both have a timeout.
+//   - The taker waits for the end of a turn that it has granted; see pairing.Pair.grantTurnLocked. It must not steer
+//     meanwhile (invariant 11), so it could not take the clients from a crashed process, and a rollback that it
+//     reported would not be in force. A turn lasts one round trip, unless the giver freezes between its request and the
+//     end of that turn.
+//   - A message waits if the link's buffer is full, because the other launcher has been frozen for many messages.
 package launcher

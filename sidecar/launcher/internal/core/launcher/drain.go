@@ -134,10 +134,7 @@ func (l *Launcher) drain(g *process.Generation) {
 		}
 	}
 	if hasQUIC {
-		l.locked(func() {
-			g.Closing = true
-			l.sockets.UpdateLocked()
-		})()
+		l.changeAndSteer(func() { g.Closing = true })
 	}
 	if d.SignalledAt.IsZero() {
 		l.locked(func() { l.generations.StopLocked(g, g.StopSignal(d.Handoff)) })()
@@ -227,10 +224,14 @@ func (l *Launcher) awaitClients(
 
 // endFlows gives the UDP flows of a process generation to the others.
 func (l *Launcher) endFlows(g *process.Generation) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	g.FlowsEnded = true
-	l.sockets.UpdateLocked()
+	l.changeAndSteer(func() { g.FlowsEnded = true })
+}
+
+// changeAndSteer changes a process generation with the lock held, and returns when the launcher has steered by that. In
+// a move the other launcher steers, by the report in the request for a turn. So the change must precede that request.
+func (l *Launcher) changeAndSteer(change func()) {
+	l.locked(change)()
+	l.sockets.Change(l.sockets.UpdateLocked)
 }
 
 // extension returns how much longer a process generation must not be killed: it has sent EXTEND_TIMEOUT_USEC, or is

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"hotupgrade.io/launcher/internal/app/program"
 	"hotupgrade.io/launcher/internal/control/config"
 	"hotupgrade.io/launcher/internal/core/mode"
 	"hotupgrade.io/launcher/internal/core/process"
@@ -209,8 +210,16 @@ func (l *Launcher) restart(old *process.Generation) {
 	executable, err := l.mode.Resolve(old.Spec)
 	//lint:ignore SA5001 Close is safe after an error, which is handled below.
 	defer executable.Close()
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	start := func() { l.startAgainLocked(old, executable, err) }
+	if l.sockets.Inherited { // the process gets its slots at its start, and not at a bind
+		l.sockets.Change(start)
+	} else {
+		l.locked(start)()
+	}
+}
+
+// startAgainLocked is the part of restart that needs the lock. The argument err says why there is no executable.
+func (l *Launcher) startAgainLocked(old *process.Generation, executable program.Executable, err error) {
 	if l.generations.ShuttingDown || l.generations.Serving != old || l.gap != nil {
 		return
 	}

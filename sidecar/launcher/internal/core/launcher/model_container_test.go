@@ -11,6 +11,7 @@ import (
 	"hotupgrade.io/launcher/internal/control/config"
 	"hotupgrade.io/launcher/internal/core/pairing"
 	"hotupgrade.io/launcher/internal/core/process"
+	"hotupgrade.io/launcher/internal/kernel/clock"
 	"hotupgrade.io/launcher/internal/protocol"
 	"hotupgrade.io/launcher/internal/sockets/netfd"
 )
@@ -53,6 +54,13 @@ func (c *container) start() {
 		p.require(!c.gives(), "11: the giver attaches a steering program")
 		p.steers = c
 		return attach(fd, code)
+	}
+	l.sockets.AwaitTurn = func(done <-chan struct{}) {
+		for l.pair.Step(); !clock.IsClosed(done); l.pair.Step() {
+			if !c.yield(struct{}{}) {
+				panic(errKilled)
+			}
+		}
 	}
 	l.pair.StartApp = func() {
 		p.require(c == p.app && !p.twin.hasApp(), "13: the %s starts the app, and must not", c.role)

@@ -82,7 +82,7 @@ func (p *pod) events() map[string]func() {
 		}
 		if !c.killed && p.left.kills > 0 {
 			events[name+"is killed"] = func() { p.left.kills--; c.end() }
-			if c.waits() || c.hasNews() {
+			if c.waits() || c.hasNews() || c.l.sockets.AwaitsTurnLocked() {
 				events[name+"the link times out"] = func() {
 					c.link.stalled()
 					if c.killed {
@@ -176,7 +176,10 @@ func (p *pod) settle() {
 			c.proceed()
 		}
 		if wasQuiet && p.isQuiet() {
-			p.require(!p.app.waits() && !p.twin.waits(), "a launcher waits for a message that nobody sends")
+			for _, c := range p.running() {
+				p.require(!c.waits() && !c.l.sockets.AwaitsTurnLocked(), "the %s waits for a message that nobody sends",
+					c.role)
+			}
 			return
 		}
 	}
@@ -187,7 +190,7 @@ func (p *pod) signature() string {
 	text := fmt.Sprint(p.left, p.violation)
 	for _, c := range p.running() {
 		text += fmt.Sprint("\n", c.role, c.model.signature(), c.waits(), c.link.closed,
-			c.l.pair.StoreLockLocked() == netfd.None)
+			c.l.pair.StoreLockLocked() == netfd.None, c.l.sockets.AwaitsTurnLocked())
 		for _, m := range c.link.inbox {
 			text += fmt.Sprint(m.Kind, len(m.Sockets.Groups))
 			if m.Report != nil {

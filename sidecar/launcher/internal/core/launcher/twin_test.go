@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"hotupgrade.io/launcher/internal/core/listeners"
+	"hotupgrade.io/launcher/internal/kernel/procfs"
 	"hotupgrade.io/launcher/internal/protocol"
 )
 
@@ -113,7 +114,7 @@ func TestOnlyATakerWithoutWeightExitsWhenTheLinkTimesOut(t *testing.T) {
 	} {
 		p, giver, taker := withDarkMove(t, protocol.RoleApp)
 		p.do("twin: " + command)
-		giver.run(func() { giver.kill(giver.processes()[0]) }) // it waits for its turn
+		giver.run(func() { giver.kill(giver.processes()[0]) }) // it requests a turn
 		giver.link.stalled()
 		taker.link.stalled()
 		if giver.killed || taker.killed != exits {
@@ -122,6 +123,58 @@ func TestOnlyATakerWithoutWeightExitsWhenTheLinkTimesOut(t *testing.T) {
 		}
 		if err := p.check(); err != nil {
 			t.Errorf("after %s: %v", command, err)
+		}
+	}
+}
+
+// The taker handles no message before the end of the test, as if its container were frozen.
+func TestCrashIsHandledWhileTheTakerIsFrozen(t *testing.T) {
+	p, giver, taker := withDarkMove(t, protocol.RoleApp)
+	old, sequence := giver.processes()[0], giver.l.sequence
+	before := giver.slotOf(old)
+	giver.run(func() { giver.kill(old) })
+	if giver.waits() || old.Alive() || giver.l.sequence == sequence {
+		t.Fatalf("the giver waits: %t, and its process is %s; want that it has reported the exit", giver.waits(),
+			old.State)
+	}
+	if now := giver.slotOf(old); now == nil || *now != *before {
+		t.Errorf("11: the giver has changed the slot %+v to %+v without a turn", before, now)
+	}
+	giver.run(giver.timers[restartTimer])
+	delete(giver.timers, restartTimer)
+	if len(giver.processes()) != 1 {
+		t.Error("the giver has not restarted its process")
+	}
+	if err := p.check(); err != nil {
+		t.Error(err)
+	}
+	taker.wantAllClientsAt(t, taker.lastUpgrade().Old)
+}
+
+func TestCrashIsHandledWhileABindWaitsForAFrozenTaker(t *testing.T) {
+	for _, takerEnds := range []bool{false, true} {
+		p, giver, taker := withDarkMove(t, protocol.RoleApp)
+		old, address := giver.processes()[0], freeAddress(t)
+		var err error
+		giver.run(func() { _, err = giver.l.sockets.Borrower(&old.Owner).Bind(address, nil, procfs.Descriptor{}) })
+		if !giver.waits() || !giver.l.mu.mutex.TryLock() {
+			t.Fatalf("the bind waits: %t; want that it waits without the lock", giver.waits())
+		}
+		giver.l.mu.mutex.Unlock()
+		giver.kill(old)
+		if old.Alive() {
+			t.Errorf("the process is %s, want exited", old.State)
+		}
+		if takerEnds {
+			taker.end()
+		}
+		p.settle()
+		if giver.waits() || err == nil || giver.slotOf(old) != nil {
+			t.Errorf("the bind waits: %t, and has returned %v; want an error, and no slot for the exited process",
+				giver.waits(), err)
+		}
+		if err := p.check(); err != nil {
+			t.Errorf("the taker ends: %t: %v", takerEnds, err)
 		}
 	}
 }

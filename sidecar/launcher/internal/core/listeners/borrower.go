@@ -52,9 +52,7 @@ func (b Borrower) PossibleHolders() []int {
 // Bind implements intercept.Sockets.
 func (b Borrower) Bind(a sockaddr.Address, options sockopt.Values, at procfs.Descriptor) (fd int, err error) {
 	err = shortage.Retry(func() (err error) {
-		b.set.Lock.Lock()
-		defer b.set.Lock.Unlock()
-		fd, err = b.set.bindLocked(b.owner, a, options, at)
+		b.set.Change(func() { fd, err = b.set.bindLocked(b.owner, a, options, at) })
 		return err
 	})
 	if why := unsupportedError(""); errors.As(err, &why) {
@@ -70,7 +68,6 @@ func (set *Set) bindLocked(
 	if !owner.Alive() || set.Owners.StoppingLocked() {
 		return -1, errLeftToKernel
 	}
-	defer set.beginChangeLocked()()
 	if names := sockopt.IrreversibleNames(options); names != "" {
 		return -1, unsupported("cannot hand %v over: the app sets %s on its socket, "+
 			"which nobody can read back and set on another", a, names)
@@ -159,18 +156,15 @@ func (b Borrower) IsBound(inode uint64, a sockaddr.Address, at procfs.Descriptor
 // Listen implements intercept.Sockets.
 func (b Borrower) Listen(inode uint64, backlog int) (isSlot bool, err error) {
 	err = shortage.Retry(func() (err error) {
-		isSlot, err = b.listenOnce(inode, backlog)
+		b.set.Change(func() { isSlot, err = b.listenOnceLocked(inode, backlog) })
 		return err
 	})
 	b.rollBackOnShortage(err)
 	return isSlot, err
 }
 
-func (b Borrower) listenOnce(inode uint64, backlog int) (isSlot bool, err error) {
+func (b Borrower) listenOnceLocked(inode uint64, backlog int) (isSlot bool, err error) {
 	set := b.set
-	set.Lock.Lock()
-	defer set.Lock.Unlock()
-	defer set.beginChangeLocked()()
 	g, s := set.findLocked(b.owner, inode)
 	if s == nil || set.Owners.StoppingLocked() {
 		return false, nil

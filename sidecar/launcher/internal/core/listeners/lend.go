@@ -192,8 +192,16 @@ func (i Inherited) FD() uintptr { return uintptr(i.slot.fd) }
 func (i Inherited) SetPlace(at procfs.Descriptor) { i.slot.place = at }
 
 // OpenLocked gives the owner a listening socket to inherit. If unsteered is set, a new group uses no steering program.
-func (set *Set) OpenLocked(owner *Owner, a sockaddr.Address, unsteered bool) (Inherited, error) {
-	defer set.beginChangeLocked()()
+// A follower must call it from Change.
+func (set *Set) OpenLocked(owner *Owner, a sockaddr.Address, unsteered bool) (opened Inherited, err error) {
+	if set.needsTurnLocked() {
+		return Inherited{}, errNoTurn
+	}
+	set.changeLocked(func() { opened, err = set.openLocked(owner, a, unsteered) })
+	return opened, err
+}
+
+func (set *Set) openLocked(owner *Owner, a sockaddr.Address, unsteered bool) (Inherited, error) {
 	g := set.groups[a]
 	if g != nil && g.hasOtherUser() && !procfs.MayBind(uint32(procfs.Self), a.Port) { // a free slot needs no bind
 		return Inherited{}, fmt.Errorf("cannot bind %v: %w", a, unix.EACCES)

@@ -68,6 +68,8 @@ type Config struct {
 	TryPauseCalls func() (resume func(), ok bool)
 	// AttachTCP attaches the steering program of a TCP address. If it is nil, steer.Attach does.
 	AttachTCP func(fd int, code []unix.SockFilter) error
+	// AwaitTurn returns when done is closed; see Set.Change. NewSet sets it, and the model test replaces it.
+	AwaitTurn func(done <-chan struct{})
 }
 
 // Owners is what a Set needs to know about the process generations as a whole.
@@ -140,6 +142,7 @@ func (o *Owner) listensForProbes() bool {
 // NewSet returns an empty set. Its watchers do not run until Watch is called.
 func NewSet(c Config) *Set {
 	set := &Set{Config: c, groups: map[sockaddr.Address]*group{}}
+	set.AwaitTurn = func(done <-chan struct{}) { <-done }
 	set.closed = closedWatcher{set: set, wake: make(chan struct{}, 1)}
 	set.queues = queueWatcher{set: set, wake: make(chan struct{}, 1)}
 	set.paths = pathWatcher{set: set}
@@ -214,24 +217,26 @@ func (set *Set) IsEmptyLocked() bool { return len(set.groups) == 0 }
 // ReleaseLocked frees all slots of an owner. Connections that are queued on them are forwarded, or wait for the next
 // owner.
 func (set *Set) ReleaseLocked(owner *Owner) {
-	defer set.beginChangeLocked()()
-	set.slotsLocked(owner, func(_ *group, s *slot) { s.free(set.Clock.Now()) })
-	set.queues.checkOftenLocked()
+	set.changeLocked(func() {
+		set.slotsLocked(owner, func(_ *group, s *slot) { s.free(set.Clock.Now()) })
+		set.queues.checkOftenLocked()
+	})
 }
 
 // RefuseLocked stops listening on the addresses that no process serves, so that clients and probes fail at once.
 func (set *Set) RefuseLocked() {
-	defer set.beginChangeLocked()()
-	for _, g := range set.groups {
-		g.refuse()
-	}
+	set.changeLocked(func() {
+		for _, g := range set.groups {
+			g.refuse()
+		}
+	})
 }
 
 // CloseLocked closes the launcher's copies of all sockets at its shutdown. When the app then closes its own copies, the
 // kernel refuses new clients, as it would without a launcher. The slots of the owners in withoutTraffic leave their
 // groups first, while the launcher can still steer. Trapped calls must be paused.
 func (set *Set) CloseLocked(withoutTraffic []*Owner) {
-	set.shared = sharedState{}
+	set.forgetPeerLocked()
 	for _, g := range set.groups {
 		g.close(withoutTraffic)
 	}

@@ -16,7 +16,7 @@ import (
 // While the app moves to another container, the Sets of two launchers have copies of the same sockets. One Set is the
 // leader: it steers and watches the queues. The other Set is the follower, and changes a slot only in a turn that the
 // leader has granted. So both agree on the kernel's order, and either can continue alone. Package pairing carries the
-// messages.
+// messages, and turns.go has the follower's side of a turn.
 //
 // A path is shared only if both containers have the same directory there. Otherwise each Set has its own group.
 
@@ -24,15 +24,15 @@ import (
 type Peer interface {
 	// PublishLocked sends the leader's changes.
 	PublishLocked()
-	// TurnLocked waits until the follower may change the sockets. The function end sends its changes.
-	TurnLocked() (end func())
+	// RequestTurnLocked asks the leader for a turn. It does not wait: Set.UseTurnLocked is called when the turn comes.
+	RequestTurnLocked()
 }
 
 // sharedState is what a Set knows of its peer. The zero value means that it has none.
 type sharedState struct {
 	peer       Peer
 	isFollower bool
-	inTurn     bool
+	turns      turns
 	known      map[sockaddr.Address]SharedGroup // what the peer knows
 }
 
@@ -83,26 +83,8 @@ func (set *Set) ShareLocked(peer Peer, isFollower bool) {
 	}
 }
 
-// beginChangeLocked must be called before slots or their owners change. The returned function must be called
-// afterwards.
-func (set *Set) beginChangeLocked() (done func()) {
-	switch s := &set.shared; {
-	case s.peer == nil || s.inTurn:
-		return func() {}
-	case !s.isFollower:
-		return s.peer.PublishLocked
-	}
-	end := set.shared.peer.TurnLocked()
-	set.shared.inTurn = true
-	return func() {
-		set.shared.inTurn = false
-		end()
-	}
-}
-
 // UnshareLocked continues without the peer. The slots of the peer's processes become free.
 func (set *Set) UnshareLocked() {
-	set.shared = sharedState{}
 	for a, g := range set.groups {
 		g.steeredByPeer, g.sharedPath = false, false
 		for _, s := range g.slots {
@@ -114,6 +96,7 @@ func (set *Set) UnshareLocked() {
 			}
 		}
 	}
+	set.forgetPeerLocked()
 	set.spares.prune(true)
 	set.ResumeLocked()
 }
@@ -129,7 +112,8 @@ func (set *Set) LeaveLocked() {
 	}
 	clear(set.groups)
 	set.index.rebuild(set.groups)
-	set.shared, set.retry.failed = sharedState{}, false
+	set.forgetPeerLocked()
+	set.retry.failed = false
 	set.spares.closeAll()
 }
 

@@ -23,9 +23,18 @@ type steerRetry struct {
 	pause     time.Duration // before the last retry
 }
 
-// SteerLocked puts the owners' weights in force on all addresses. After an error it retries in the background.
+// SteerLocked puts the owners' weights in force on all addresses. After an error it retries in the background. A
+// follower steers in its next turn, and only logs an error; see WeightsInForce.
 func (set *Set) SteerLocked() (err error) {
-	defer set.beginChangeLocked()()
+	if set.needsTurnLocked() {
+		set.changeLocked(set.SteerOrLogLocked)
+		return nil
+	}
+	set.changeLocked(func() { err = set.steerGroupsLocked() })
+	return err
+}
+
+func (set *Set) steerGroupsLocked() (err error) {
 	for _, g := range set.groups {
 		g.syncOrder()
 		g.parkBlockedClients(set.Clock.Now())
@@ -69,7 +78,7 @@ func (set *Set) UpdateLocked() {
 func (set *Set) WeightsInForce() bool {
 	set.Lock.Lock()
 	defer set.Lock.Unlock()
-	return !set.retry.failed || set.Owners.StoppingLocked()
+	return !set.retry.failed && !set.AwaitsTurnLocked() || set.Owners.StoppingLocked()
 }
 
 func logSteeringError(err error) {

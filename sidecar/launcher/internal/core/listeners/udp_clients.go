@@ -48,13 +48,17 @@ func (b Borrower) PlacedUDP(at procfs.Descriptor) {
 // undecided again before the kernel connects it.
 func (b Borrower) ConnectsUDP(at procfs.Descriptor) {
 	b.set.Lock.Lock()
-	defer b.set.Lock.Unlock()
-	if _, s := b.udpSlotLocked(at); s == nil || b.set.Owners.StoppingLocked() {
-		return
+	_, s := b.udpSlotLocked(at)
+	isStopping := b.set.Owners.StoppingLocked()
+	b.set.Lock.Unlock()
+	if s != nil && !isStopping {
+		b.set.Change(func() { b.markUndecidedLocked(at) })
 	}
-	defer b.set.beginChangeLocked()()
+}
+
+func (b Borrower) markUndecidedLocked(at procfs.Descriptor) {
 	g, s := b.udpSlotLocked(at)
-	if s == nil { // the peer may have dropped it
+	if s == nil || b.set.Owners.StoppingLocked() { // either may have changed without the lock
 		return
 	}
 	g.syncOrder()

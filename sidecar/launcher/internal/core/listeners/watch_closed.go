@@ -131,9 +131,13 @@ func (w *closedWatcher) update(
 		return true // a socket may be on its way to the app
 	}
 	defer resume()
-	w.set.Lock.Lock()
-	defer w.set.Lock.Unlock()
-	defer w.set.beginChangeLocked()()
+	w.set.Change(func() { again = w.updateLocked(slots, holders, complete, now) })
+	return again
+}
+
+func (w *closedWatcher) updateLocked(
+	slots []heldSlot, holders map[uint64]procfs.Descriptor, complete bool, now time.Time,
+) (again bool) {
 	changed := false
 	for _, s := range slots {
 		g, current := w.set.findLocked(s.owner, s.inode)

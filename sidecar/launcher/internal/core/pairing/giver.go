@@ -188,7 +188,7 @@ func (p *Pair) applyOrderLocked() {
 		}
 	}
 	switch {
-	case o.Promoted && !p.runsProcessLocked():
+	case o.Promoted && !p.runsProcessLocked() && !p.Sockets.AwaitsTurnLocked():
 		p.PublishLocked()
 		p.becomeIdleLocked()
 	case o.Serves == 0:

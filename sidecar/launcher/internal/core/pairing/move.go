@@ -3,6 +3,7 @@ package pairing
 import (
 	"reflect"
 	"slices"
+	"time"
 
 	"hotupgrade.io/launcher/internal/core/process"
 	"hotupgrade.io/launcher/internal/logging"
@@ -23,9 +24,10 @@ type move struct {
 	hasRemoteExit bool          // a remote process generation has exited, and that is not handled yet
 	closing       bool          // the sockets are closed, because both launchers stop
 
-	weight     int                 // giver: the last ordered weight that it has applied
-	restarted  *process.Generation // giver: the generation whose restart it has requested
-	sentMemory int64               // giver: the last memory use that it has reported
+	weight          int                 // giver: the last ordered weight that it has applied
+	restarted       *process.Generation // giver: the generation whose restart it has requested
+	sentMemory      int64               // giver: the last memory use that it has reported
+	awaitsTurnSince time.Time           // giver: when it last requested a turn, or logged that none comes
 }
 
 // beginMoveLocked begins a move. One launcher numbers its new process generations with even numbers and the other with
@@ -91,33 +93,32 @@ func (p *Pair) PublishLocked() {
 	}
 }
 
-// TurnLocked implements listeners.Peer. If the link has ended, nobody else changes the sockets.
-func (p *Pair) TurnLocked() (end func()) {
+// RequestTurnLocked implements listeners.Peer.
+func (p *Pair) RequestTurnLocked() {
+	p.move.awaitsTurnSince = p.Clock.Now()
 	p.sendLocked(Message{Kind: kindTurn})
-	p.awaitLocked(kindGrant)
-	return func() {
-		p.sendLocked(Message{Kind: kindDone})
-		p.Core.Changed()
-	}
 }
 
-// awaitLocked records the messages up to one of the given kind, or up to the link's end. It keeps the lock. That cannot
-// deadlock: the taker waits only while the giver has its turn, and the giver does not wait in its turn.
-func (p *Pair) awaitLocked(wanted kind) {
+// grantTurnLocked lets the giver change the sockets, and records its messages up to the end of that turn or of the
+// link. It keeps the lock, so that nothing in this launcher changes a slot or steers meanwhile. That cannot deadlock,
+// because the giver never waits for the taker with its own lock held.
+func (p *Pair) grantTurnLocked() {
+	p.Sockets.SteerOrLogLocked() // the giver relies on its report being in force
+	p.sendLocked(Message{Kind: kindGrant})
 	for {
 		in, ok := p.move.link.Next(true)
 		if !ok {
 			return
 		}
 		p.recordLocked(in)
-		if in.Kind == wanted {
+		if in.Kind == kindDone {
 			return
 		}
 	}
 }
 
-// recordLocked takes over the content of a message. It may be called in the middle of a trapped call, so it leaves all
-// actions to reactLocked. It reports whether the status may have changed.
+// recordLocked takes over the content of a message. It may be called in the middle of a turn, so it leaves all actions
+// to reactLocked. It reports whether the status may have changed.
 func (p *Pair) recordLocked(in Message) (changed bool) {
 	if in.Report != nil {
 		p.recordReportLocked(*in.Report)
@@ -139,22 +140,26 @@ func (p *Pair) receiveLocked() {
 			continue
 		}
 		if m.isGiver {
+			if in.Kind == kindGrant {
+				p.Sockets.UseTurnLocked(func() { p.sendLocked(Message{Kind: kindDone}) })
+			}
 			p.Core.Changed()
 			continue
 		}
 		if in.Kind == kindTurn {
-			p.Sockets.SteerOrLogLocked() // the giver relies on its report being in force
-			p.sendLocked(Message{Kind: kindGrant})
-			p.awaitLocked(kindDone)
+			p.grantTurnLocked()
 		}
 		p.Sockets.UpdateLocked()
 	}
 	if m.link.IsOver() {
 		p.continueAloneLocked()
+	} else if p.Sockets.AwaitsTurnLocked() && p.Clock.Since(m.awaitsTurnSince) > stallTimeout {
+		m.awaitsTurnSince = p.Clock.Now() // the link does not see this wait, because no call of it blocks
+		p.handleStall()
 	}
 }
 
-// handleStall is the link's timeout. It cannot take the lock, whose holder waits or hangs.
+// handleStall is the link's timeout. It cannot take the lock, whose holder may wait or hang.
 //
 // Neither launcher may continue alone, because the other one may wake up in the middle of a change. So a taker without
 // weight terminates its container, which a giver of any release handles like a kill. Any other launcher keeps waiting,
