@@ -137,10 +137,10 @@ type UpgradeStatus struct {
 	ArrivedPorts  []uint16 `json:"arrivedPorts,omitempty"`
 
 	// After the flip; see connections.Work.
-	OldTalks  bool `json:"oldTalks,omitempty"`
-	OldServes bool `json:"oldServes,omitempty"`
-	OldUsers  int  `json:"oldUsers,omitempty"`
-	OldWaits  bool `json:"oldWaits,omitempty"` // its drain is deferred
+	OldTalks   bool `json:"oldTalks,omitempty"`
+	OldServes  bool `json:"oldServes,omitempty"`
+	OldClients int  `json:"oldUsers,omitempty"`
+	OldWaits   bool `json:"oldWaits,omitempty"` // its drain is deferred
 
 	StopFirst  bool    `json:"stopFirst,omitempty"`
 	StoppedOld bool    `json:"stoppedOld,omitempty"` // the old process does not serve again after a rollback

@@ -112,14 +112,14 @@ func (l *Launcher) closeSockets() {
 	if l.pair.KeepsSocketsLocked() {
 		return
 	}
-	var withoutUsers []*listeners.Owner
+	var withoutTraffic []*listeners.Owner
 	for _, u := range l.upgrades {
 		if u.New != nil && (!u.State.Final() && u.New.Weight == 0 ||
 			u.State == protocol.UpgradeRolledBack && !u.MayHaveClients) {
-			withoutUsers = append(withoutUsers, &u.New.Owner)
+			withoutTraffic = append(withoutTraffic, &u.New.Owner)
 		}
 	}
-	l.sockets.CloseLocked(withoutUsers)
+	l.sockets.CloseLocked(withoutTraffic)
 	l.ChangedLocked()
 }
 

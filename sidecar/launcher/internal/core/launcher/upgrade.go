@@ -66,7 +66,7 @@ func (u *upgrade) status(now time.Time) *protocol.UpgradeStatus {
 		Replaces:            numberOf(u.Old), Staying: u.usage.OnOld, Unproven: u.usage.Unproven,
 		Arrived: u.usage.OnNew,
 		Streams: u.usage.Streams, UnprovenPorts: u.usage.UnprovenPorts, ArrivedPorts: u.usage.PortsOnNew,
-		OldTalks: u.work.CallsServices, OldServes: u.work.ServesClient, OldUsers: u.work.ActiveClients,
+		OldTalks: u.work.CallsServices, OldServes: u.work.ServesClient, OldClients: u.work.ActiveClients,
 		OldWaits: u.Old != nil && u.Old.Alive() && u.Old.Drain.Deferred,
 	}
 	s.Renews = u.renewal != nil

@@ -145,8 +145,8 @@ func (p *Pair) ownServingLocked(m *move) *process.Generation {
 
 func (p *Pair) applyOrderedWeightLocked() {
 	g, o := p.ownServingLocked(p.move), p.move.peer.Order
-	if p.setOldWeightLocked(g, o.Weight); len(o.Barred) > 0 && g.Number == o.BarredOf {
-		g.BlockedPorts, g.Spec.Handoff = o.Barred, p.move.handoff // for its drain after a renewal
+	if p.setOldWeightLocked(g, o.Weight); len(o.BlockedPorts) > 0 && g.Number == o.BlockedOwner {
+		g.BlockedPorts, g.Spec.Handoff = o.BlockedPorts, p.move.handoff // for its drain after a renewal
 	}
 }
 

@@ -46,12 +46,12 @@ func (p *Pair) Keep(c protocol.Command) *protocol.LauncherError {
 	}
 	p.closeKeptLocked()
 	p.keeper = &keeperState{
-		link: k, parked: *in.Parcel, files: in.Files, maxWait: p.Config.Handoff.Over(c.Handoff).MaxWait,
+		link: k, parked: *in.Parked, files: in.Files, maxWait: p.Config.Handoff.Over(c.Handoff).MaxWait,
 	}
 	p.keepStatus = &protocol.UpgradeStatus{
 		ID: c.Upgrade, Revision: c.Revision, State: protocol.UpgradeStopping, StopFirst: true,
 	}
-	logging.Event("keeps the sockets", "upgrade", c.Upgrade, "sockets", len(in.Parcel.Sockets))
+	logging.Event("keeps the sockets", "upgrade", c.Upgrade, "sockets", len(in.Parked.Sockets))
 	return nil
 }
 
@@ -94,7 +94,7 @@ func (p *Pair) checkParkedSocketsLocked(c protocol.Command, in Message) *protoco
 	switch {
 	case in.Offer != nil && in.Offer.Refused != nil:
 		return in.Offer.Refused
-	case in.Parcel == nil || len(in.Parcel.Sockets) > len(in.Files):
+	case in.Parked == nil || len(in.Parked.Sockets) > len(in.Files):
 		return protocol.Refusal(protocol.CodeBusy,
 			"cannot %s %q: the launcher of the other container does not give the sockets", c.Command, c.Upgrade)
 	case p.Generations.ShuttingDown:
@@ -112,9 +112,9 @@ func (p *Pair) stepKeeperLocked() {
 		case in.Kind == kindReleased:
 			p.endKeepLocked(protocol.UpgradePromoted)
 			return
-		case in.Parcel != nil && len(in.Parcel.Sockets) <= len(in.Files):
+		case in.Parked != nil && len(in.Parked.Sockets) <= len(in.Files):
 			netfd.CloseAll(k.files)
-			k.parked, k.files = *in.Parcel, in.Files
+			k.parked, k.files = *in.Parked, in.Files
 		case ok:
 			netfd.CloseAll(in.Files)
 		case !k.link.IsOver():
@@ -150,7 +150,7 @@ func (p *Pair) checkPassSocketsLocked() *protocol.LauncherError {
 // passSocketsLocked gives copies of the sockets to the launcher of the restarted container.
 func (p *Pair) passSocketsLocked(k Link) {
 	p.keeper.link, p.keepStatus.State = k, protocol.UpgradeStarting
-	k.Send(Message{Kind: kindParkedSockets, Parcel: &p.keeper.parked, Files: p.keeper.files})
+	k.Send(Message{Kind: kindParkedSockets, Parked: &p.keeper.parked, Files: p.keeper.files})
 	p.Core.Changed()
 }
 

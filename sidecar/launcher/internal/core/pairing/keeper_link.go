@@ -79,7 +79,7 @@ func (p *Pair) SendParkedLocked() {
 	sockets, files := p.Sockets.ParkedLocked()
 	out := parkedSockets{Gap: p.Core.DescribeGap(), Sockets: sockets}
 	p.keeperLink.link.Send(Message{
-		Kind: kindParkedSockets, Parcel: &out, Files: slices.Concat(files, p.Sockets.SparesLocked()),
+		Kind: kindParkedSockets, Parked: &out, Files: slices.Concat(files, p.Sockets.SparesLocked()),
 	})
 }
 
@@ -116,11 +116,11 @@ func (p *Pair) takeParkedSocketsLocked(c protocol.Command, k Link, in Message) *
 		p.becomeIdleLocked()
 		return refused
 	}
-	count, h := len(in.Parcel.Sockets), p.Config.Handoff.Over(c.Handoff)
+	count, h := len(in.Parked.Sockets), p.Config.Handoff.Over(c.Handoff)
 	p.Sockets.AddSparesLocked(in.Files[count:])
-	p.Sockets.AdoptParkedLocked(in.Parcel.Sockets, in.Files[:count])
+	p.Sockets.AdoptParkedLocked(in.Parked.Sockets, in.Files[:count])
 	p.keeperLink, p.isTaking, p.movePart = &keeperLink{k, h}, false, ""
-	p.Core.ContinueGap(in.Parcel.Gap, h)
+	p.Core.ContinueGap(in.Parked.Gap, h)
 	p.Core.Changed()
 	return nil
 }

@@ -39,7 +39,7 @@ type Message struct {
 	Kind    kind
 	Ask     *request       `json:",omitempty"`
 	Offer   *offer         `json:",omitempty"`
-	Parcel  *parkedSockets `json:",omitempty"`
+	Parked  *parkedSockets `json:"Parcel,omitempty"`
 	Report  *report        `json:",omitempty"`
 	Sockets listeners.Changes
 	Figures []measurement `json:",omitempty"`
@@ -110,8 +110,8 @@ type order struct {
 	Killed   int  // the giver's process generation that is killed to free its memory
 	Promoted bool // all of the giver's process generations drain
 
-	Barred   []uint16 `json:",omitempty"` // see listeners.Owner.BlockedPorts
-	BarredOf int      `json:",omitempty"` // the giver's process generation whose ports are blocked
+	BlockedPorts []uint16 `json:"Barred,omitempty"`   // see listeners.Owner.BlockedPorts
+	BlockedOwner int      `json:"BarredOf,omitempty"` // the giver's process generation whose ports are blocked
 }
 
 // A measurement describes the resources of one process generation.

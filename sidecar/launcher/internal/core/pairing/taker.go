@@ -155,7 +155,7 @@ func (p *Pair) orderLocked() (o order) {
 		}
 	}
 	if len(old.BlockedPorts) > 0 {
-		o.Barred, o.BarredOf = old.BlockedPorts, old.Number
+		o.BlockedPorts, o.BlockedOwner = old.BlockedPorts, old.Number
 	}
 	if old.Drain.Retired {
 		o.Retired = old.Number

@@ -40,7 +40,7 @@ type GenerationState struct {
 	Stopped        bool                  `json:"Stopped"`
 	FlowsEnded     bool                  `json:"FlowsOver,omitempty"`
 	Remote         bool                  `json:"Remote,omitempty"`
-	Barred         []uint16              `json:"Barred,omitempty"`
+	BlockedPorts   []uint16              `json:"Barred,omitempty"`
 	LongSlices     bool                  `json:"LongTurns,omitempty"`
 	WhyNoTrace     string                `json:"Untraced"`
 	Marked         []uint32              `json:"Marked,omitempty"`
@@ -171,7 +171,7 @@ func (g *Generation) save(kept *savedstate.Descriptors) (GenerationState, error)
 		WhyNoTrace: g.Calls.WhyNoTrace, Marked: g.Calls.Marked, Listener: kept.Keep(g.Calls.Listener()),
 		Moved: g.Mover.Moved.Load(), Peers: peersState(g.Calls.Peers.Seen()),
 	}
-	s.Barred = g.BlockedPorts
+	s.BlockedPorts = g.BlockedPorts
 	if g.Executable.ByDescriptor {
 		s.Executable.Path = byDescriptor
 	}
@@ -229,7 +229,7 @@ func (s GenerationState) Restore() *Generation {
 	g.cpuSeconds, g.accepted, g.NextMain, g.forkedAt, g.groups =
 		s.CPUSeconds, s.Accepted, s.NextMain, s.ForkedAt, s.Groups
 	g.Remote, g.Notify, g.startCPU = s.Remote, s.Notify.Restore(), s.StartCPU
-	g.BlockedPorts = s.Barred
+	g.BlockedPorts = s.BlockedPorts
 	g.Mover.Moved.Store(s.Moved)
 	g.Calls.Peers.Restore(connections.Destinations(s.Peers))
 	g.Notify.Status, g.Notify.ExtendedUntil, g.Notify.ReloadingUntil = s.NotifyStatus, s.ExtendedUntil, s.ReloadingUntil

@@ -26,7 +26,7 @@ type Table struct {
 	HasChildren func() bool // usually reaper.HasChildren
 	// Attach and Detach ask the tracer to begin and to end its work on a process generation. They do not block. Tests
 	// replace them.
-	Attach func(g *Generation, pids []int, effort ptrace.TraceLevel) <-chan error
+	Attach func(g *Generation, pids []int, level ptrace.TraceLevel) <-chan error
 	Detach func(g *Generation) <-chan struct{}
 
 	// Changed marks a change, to which the launcher reacts when the lock is released.
@@ -52,8 +52,8 @@ func NewTable(lock sync.Locker, c clock.Clock) *Table {
 		Lock: lock, Clock: c, List: procfs.Processes, HasChildren: reaper.HasChildren, Changed: func() {},
 		InvalidTransition: logInvalidTransition,
 	}
-	t.Attach = func(g *Generation, pids []int, effort ptrace.TraceLevel) <-chan error {
-		return g.Calls.Trace(pids, effort)
+	t.Attach = func(g *Generation, pids []int, level ptrace.TraceLevel) <-chan error {
+		return g.Calls.Trace(pids, level)
 	}
 	t.Detach = func(g *Generation) <-chan struct{} { return g.Calls.Detach() }
 	t.Accepted = connections.AcceptCounter{Read: connections.PassiveOpens, Credit: func(number int, n float64) {

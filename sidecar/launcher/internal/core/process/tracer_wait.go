@@ -64,7 +64,7 @@ func (t *Table) retraceLocked(g *Generation) (attached <-chan error, detached <-
 	if !g.Alive() {
 		return nil, nil
 	}
-	if was := g.tracing.phase.effort; (was == ptrace.EverySyscall || was == ptrace.EverySyscallStrict) &&
+	if was := g.tracing.phase.level; (was == ptrace.EverySyscall || was == ptrace.EverySyscallStrict) &&
 		t.traceLevelLocked(g) == 0 && !t.callsItselfLocked() {
 		g.tracing = tracing{}
 		return nil, t.Detach(g)

@@ -36,7 +36,7 @@ type tracing struct {
 // A tracePhase has the facts that decide how a process generation is traced. The tracer detaches by itself from a
 // process that makes many calls. Whenever the phase changes, the launcher attaches to such a process again.
 type tracePhase struct {
-	effort    ptrace.TraceLevel // 0: it is not traced
+	level     ptrace.TraceLevel // 0: it is not traced
 	weight    int
 	signalled bool
 }
@@ -53,7 +53,7 @@ func (t *Table) UpdateTracingLocked() {
 		if t.traceLevelLocked(g) != 0 {
 			continue
 		}
-		if g.tracing.phase.effort != 0 {
+		if g.tracing.phase.level != 0 {
 			anyDetached = true
 			t.Detach(g)
 		}
@@ -116,29 +116,29 @@ func (t *Table) DetachAllLocked() (needsTracer bool) {
 
 func (t *Table) attachLocked(g *Generation, again bool) {
 	phase := tracePhase{t.traceLevelLocked(g), g.comingWeight(), !g.Drain.SignalledAt.IsZero()}
-	if phase.effort == 0 || phase == g.tracing.phase && !again || t.isPostponedLocked(g, phase) {
+	if phase.level == 0 || phase == g.tracing.phase && !again || t.isPostponedLocked(g, phase) {
 		return
 	}
 	var pids []int
 	switch isBesideOld := g.staysWithoutTraffic() && !t.Sockets.IsParkedLocked(); {
 	case !g.HasExecuted():
 		pids = []int{g.PID}
-	case isBesideOld && g.tracing.phase.effort != 0 && g.tracing.phase.effort != ptrace.UntilBusy:
+	case isBesideOld && g.tracing.phase.level != 0 && g.tracing.phase.level != ptrace.UntilBusy:
 		// All of its processes are still traced.
 	case isBesideOld: // a daemon is left out, because it may belong to the old version and serve users
 		pids = g.PIDsIn(t.List())
 	default:
 		pids = t.PossibleHoldersLocked(&g.Owner, t.List())
 	}
-	if g.tracing.phase.effort == 0 && g.isRestarting(t.Clock.Now()) {
+	if g.tracing.phase.level == 0 && g.isRestarting(t.Clock.Now()) {
 		t.updateTracingAt(g.StartedAt.Add(g.restartTime()))
 	}
-	g.tracing = tracing{phase: phase, attached: t.Attach(g, pids, phase.effort)}
+	g.tracing = tracing{phase: phase, attached: t.Attach(g, pids, phase.level)}
 }
 
 // isPostponedLocked reports whether a process generation that has just lost its weight is traced only later.
 func (t *Table) isPostponedLocked(g *Generation, phase tracePhase) bool {
-	if g.tracing.phase.effort != 0 || phase != (tracePhase{effort: ptrace.UntilBusy}) || t.callsItselfLocked() {
+	if g.tracing.phase.level != 0 || phase != (tracePhase{level: ptrace.UntilBusy}) || t.callsItselfLocked() {
 		return false
 	}
 	if g.tracing.notBefore.IsZero() {
@@ -230,7 +230,7 @@ func (g *Generation) staysWithoutTraffic() bool { return g.AwaitsTraffic() && g.
 // enlarged container. That needs a stop at every system call. So it lasts only from its exec until it gets users, or is
 // traced in another way.
 func (g *Generation) MayReadLimits(now time.Time) bool {
-	isFirst := g.tracing.phase.effort == ptrace.EverySyscallStrict || !g.HasExecuted()
+	isFirst := g.tracing.phase.level == ptrace.EverySyscallStrict || !g.HasExecuted()
 	return g.Calls.Substitute != nil && isFirst && (g.staysWithoutTraffic() || g.isRestarting(now))
 }
 

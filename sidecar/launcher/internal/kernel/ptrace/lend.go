@@ -31,12 +31,12 @@ func Do(trace func()) { do(trace, false) }
 // which can stay attached to threads that must finish a write.
 func DoWithStops(trace func()) { do(trace, true) }
 
-func do(trace func(), needsFollower bool) {
+func do(trace func(), needsTracerThread bool) {
 	activeDoCalls.Add(1)
 	defer activeDoCalls.Add(-1)
 	tr := &sharedTracer
 	tr.mu.Lock()
-	if !tr.running && !needsFollower {
+	if !tr.running && !needsTracerThread {
 		tr.externalTracing.RLock()
 		tr.mu.Unlock()
 		defer tr.externalTracing.RUnlock()

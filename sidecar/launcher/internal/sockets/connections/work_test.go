@@ -113,9 +113,9 @@ func TestScraperIsNoClient(t *testing.T) {
 	_, _ = accepted.Write([]byte("up 1"))
 	port := uint16(listener.Addr().(*net.TCPAddr).Port)
 	s := Server{PIDs: []int{os.Getpid()}, Endpoints: Endpoints{{Family: unix.AF_INET, Port: port}: true}}
-	if users, scrapers := ActivityOf(s, nil, time.Now()).Clients,
-		ActivityOf(s, []uint16{port}, time.Now()).Clients; len(users) != 1 || len(scrapers) != 0 {
-		t.Errorf("got %v, and %v on a port of metrics; want one client, and none", users, scrapers)
+	if clients, scrapers := ActivityOf(s, nil, time.Now()).Clients,
+		ActivityOf(s, []uint16{port}, time.Now()).Clients; len(clients) != 1 || len(scrapers) != 0 {
+		t.Errorf("got %v, and %v on a port of metrics; want one client, and none", clients, scrapers)
 	}
 }
 
