@@ -128,7 +128,8 @@ func dialLauncher(socket string) (*client.Client, error) {
 	return client.Dial(socket)
 }
 
-// mainUpgrade starts an upgrade, probes the new process and flips the traffic. It returns when the new process serves.
+// mainUpgrade starts an upgrade, probes the new process and switches the traffic. It returns when the new process
+// serves.
 func mainUpgrade(args []string) int {
 	o, err := parseUpgrade(args, os.Getenv)
 	if err != nil {

@@ -94,7 +94,8 @@ func (l *listener) take(offer *winsock.Offer) (*winsock.Conn, error) {
 	if !isOpen {
 		return nil, winsock.Send(l.pipe, &winsock.Receipt{Open: l.open.Load()})
 	}
-	// The receipt comes before the first use. A socket stays with its completion port, so no other process could take it later.
+	// The receipt comes before the first use. A socket stays with its completion port, so no other process could take
+	// it later.
 	if err := winsock.Send(l.pipe, &winsock.Receipt{Taken: 1, Open: l.open.Load() + 1}); err != nil {
 		winsock.Close(socket)
 		return nil, err

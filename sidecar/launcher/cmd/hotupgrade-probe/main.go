@@ -19,7 +19,8 @@ func main() {
 		ip, os.Args = os.Args[3], os.Args[:3]
 	}
 	if len(os.Args) != 3 || ip == "" || json.Unmarshal([]byte(os.Args[2]), &probe) != nil {
-		fmt.Fprintln(os.Stderr, "cannot probe: `hotupgrade-probe PORT JSON [IP]` is right; the default IP is HOTUPGRADE_POD_IP")
+		fmt.Fprintln(os.Stderr,
+			"cannot probe: `hotupgrade-probe PORT JSON [IP]` is right; the default IP is HOTUPGRADE_POD_IP")
 		os.Exit(2)
 	}
 	if err := probe.Send(net.JoinHostPort(ip, os.Args[1])); err != nil {

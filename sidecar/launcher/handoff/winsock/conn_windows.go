@@ -12,7 +12,8 @@ import (
 
 const keepAliveMS = 15_000 // as for the connections of net.Listen
 
-// A Conn is a net.Conn. net.FileConn cannot replace it: that needs an os.File, which would close the socket with the wrong call.
+// A Conn is a net.Conn. net.FileConn cannot replace it: that needs an os.File, which would close the socket with the
+// wrong call.
 type Conn struct {
 	socket           windows.Handle
 	skipsCompletions bool
@@ -24,8 +25,8 @@ type Conn struct {
 	onClose func()
 }
 
-// NewConn takes over a connected socket that belongs to no completion port. onClose is called once when the socket is closed,
-// also after an error.
+// NewConn takes over a connected socket that belongs to no completion port. onClose is called once when the socket is
+// closed, also after an error.
 func NewConn(socket windows.Handle, onClose func()) (*Conn, error) {
 	skips, err := register(socket)
 	if err != nil {
@@ -80,7 +81,8 @@ func (c *Conn) CloseWrite() error {
 	return c.wrap("close", windows.Shutdown(c.socket, windows.SHUT_WR))
 }
 
-// Close ends the connection. It sends the end itself, because a process that did not take its offer may still have a handle.
+// Close ends the connection. It sends the end itself, because a process that did not take its offer may still have a
+// handle.
 func (c *Conn) Close() error {
 	return c.end(func() { _ = windows.Shutdown(c.socket, windows.SHUT_WR) })
 }

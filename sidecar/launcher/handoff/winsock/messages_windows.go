@@ -1,8 +1,9 @@
-// Package winsock has what the package handoff and the launcher share: the messages on the pipe between them, and a net.Conn for a
-// socket that another process accepted. Servers do not need it.
+// Package winsock has what the package handoff and the launcher share: the messages on the pipe between them, and a
+// net.Conn for a socket that another process accepted. Servers do not need it.
 //
-// For each port, the server connects to the pipe and sends a Hello. The launcher answers with a Welcome. Then the launcher sends
-// one Offer at a time, and the server answers each with a Receipt. Until that arrives, the connection is the launcher's.
+// For each port, the server connects to the pipe and sends a Hello. The launcher answers with a Welcome. Then the
+// launcher sends one Offer at a time, and the server answers each with a Receipt. Until that arrives, the connection is
+// the launcher's.
 //
 // Servers are built once and run under later launchers, so these messages must not change without a new Version.
 package winsock
@@ -68,8 +69,8 @@ func Receive[M Message](from io.Reader, message *M) error {
 	return err
 }
 
-// DialPipe connects to a named pipe, and waits while it is busy. Its server can identify the caller, but cannot act with the
-// caller's rights.
+// DialPipe connects to a named pipe, and waits while it is busy. Its server can identify the caller, but cannot act
+// with the caller's rights.
 func DialPipe(path string, timeout time.Duration) (*os.File, error) {
 	name, err := windows.UTF16PtrFromString(path)
 	for end := time.Now().Add(timeout); err == nil; time.Sleep(busyPause) {

@@ -12,7 +12,8 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// This file runs overlapped reads and writes. One completion port and one goroutine serve all connections of the process.
+// This file runs overlapped reads and writes. One completion port and one goroutine serve all connections of the
+// process.
 
 // A transfer is one direction of a connection. It runs one operation at a time.
 type transfer struct {
@@ -52,8 +53,8 @@ func deliverCompletions(port windows.Handle) {
 	}
 }
 
-// canSkipCompletions reports whether an operation that succeeds at once may do without a completion. That is not safe with a
-// layered provider whose sockets are no handles of the kernel; see Microsoft's KB 2568167.
+// canSkipCompletions reports whether an operation that succeeds at once may do without a completion. That is not safe
+// with a layered provider whose sockets are no handles of the kernel; see Microsoft's KB 2568167.
 var canSkipCompletions = sync.OnceValue(func() bool {
 	protocols := [...]int32{windows.IPPROTO_TCP, 0}
 	var providers [32]windows.WSAProtocolInfo

@@ -136,7 +136,7 @@ type UpgradeStatus struct {
 	UnprovenPorts []uint16 `json:"unprovenPorts,omitempty"`
 	ArrivedPorts  []uint16 `json:"arrivedPorts,omitempty"`
 
-	// After the flip; see connections.Work.
+	// After the switch; see connections.Work.
 	OldTalks   bool `json:"oldTalks,omitempty"`
 	OldServes  bool `json:"oldServes,omitempty"`
 	OldClients int  `json:"oldUsers,omitempty"`

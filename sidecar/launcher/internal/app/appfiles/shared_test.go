@@ -13,13 +13,15 @@ import (
 func TestNameIsFixedUnlessItIsRandomOrOfARuntime(t *testing.T) {
 	a := app{pids: []int{14}, host: "orders-7d9f8b6c5-x2v4k"}
 	for isFixed, names := range map[bool]string{
-		true: `uploads work index.html orders.log imageCache HTTPCache UPLOADS2 s3cache log4j2.xml app-s3upload tmp_uploads tmpdownload
-			cache-20270109 app-2027-01-14.log server-8080 orders-7d9f8b6c5-x2v4k.log .initialized prometheus_multiproc blocks`,
+		true: `uploads work index.html orders.log imageCache HTTPCache UPLOADS2 s3cache log4j2.xml app-s3upload
+			tmp_uploads tmpdownload cache-20270109 app-2027-01-14.log server-8080 orders-7d9f8b6c5-x2v4k.log
+			.initialized prometheus_multiproc blocks`,
 		false: `upload2837461923 go-build1837462 3f2504e0-4f89-41d3-9a0c-0305e82c3301 tmp.Xk3PqLm9Za
-			hsperfdata_root tomcat.8080.9182736450918273 tomcat-docbase.8080.1827364509 jetty-0_0_0_0-8080-app-_-any-918273645 jna--1087324
-			node-compile-cache v8-compile-cache-1000 app-Xk3PqL tmpk3_x9abc tmpwqhdkeua.csv orders-a8bcd_ef pymp-abcdefgh _MEI123456
-			.dotnet clr-debug-pipe-14-8827-in counter_14.db .config proxy_temp .hotupgrade-1000
-			up-2046012720.csv work2000143011 2027_01_09_20_48_20_14 .gunicorn`,
+			hsperfdata_root tomcat.8080.9182736450918273 tomcat-docbase.8080.1827364509
+			jetty-0_0_0_0-8080-app-_-any-918273645 jna--1087324 node-compile-cache v8-compile-cache-1000 app-Xk3PqL
+			tmpk3_x9abc tmpwqhdkeua.csv orders-a8bcd_ef pymp-abcdefgh _MEI123456 .dotnet clr-debug-pipe-14-8827-in
+			counter_14.db .config proxy_temp .hotupgrade-1000 up-2046012720.csv work2000143011 2027_01_09_20_48_20_14
+			.gunicorn`,
 	} {
 		for name := range strings.FieldsSeq(names) {
 			if a.hasFixedName(name) != isFixed {

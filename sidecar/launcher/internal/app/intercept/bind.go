@@ -51,7 +51,9 @@ func (c call) bind() (answered bool) {
 		return false
 	}
 	if duplicate != nil {
-		c.sockets.CannotHandOver(fmt.Sprintf("cannot hand %v over: descriptor %d of process %d leads to the same socket, and would stay behind", a, duplicate.FD, duplicate.PID))
+		c.sockets.CannotHandOver(fmt.Sprintf(
+			"cannot hand %v over: descriptor %d of process %d leads to the same socket, and would stay behind",
+			a, duplicate.FD, duplicate.PID))
 		return false
 	}
 	answered, err = c.slotReplacement(a, inode, registrations).run()
@@ -154,5 +156,6 @@ func (c call) bindUninspected(why error) {
 }
 
 func (c call) reportUninspected(why error) {
-	c.sockets.CannotHandOver("the app may not be looked into (it made itself undumpable, or gave its user up, before bind): " + why.Error())
+	c.sockets.CannotHandOver(
+		"the app may not be looked into (it made itself undumpable, or gave its user up, before bind): " + why.Error())
 }

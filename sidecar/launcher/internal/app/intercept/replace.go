@@ -46,7 +46,8 @@ func (r replacement) run() (answered bool, err error) {
 	switch {
 	case r.process.WhyNoTrace != "":
 	case procfs.HasOwnSeccompFilter(r.thread):
-		whyNoTrace = errors.New("the app has a seccomp filter of its own, which might end it for a call that it would be made to do")
+		whyNoTrace = errors.New(
+			"the app has a seccomp filter of its own, which might end it for a call that it would be made to do")
 	default:
 		withPtrace(func() { answered, err = r.replaceByTracing() })
 		if answered {
@@ -55,10 +56,12 @@ func (r replacement) run() (answered bool, err error) {
 		whyNoTrace = err
 	}
 	if len(r.registrations) > 0 {
-		return false, fmt.Errorf("the app registers its socket with epoll before bind, and the registration would be lost: %w", whyNoTrace)
+		return false, fmt.Errorf(
+			"the app registers its socket with epoll before bind, and the registration would be lost: %w", whyNoTrace)
 	}
 	if r.process.WhyNoTrace == "" { // otherwise the status has the reason
-		logging.Event("cannot read the options of the app's socket: those that servers set on connections, too, are not kept", "why", whyNoTrace.Error())
+		logging.Event("cannot read the options of the app's socket: those that servers "+
+			"set on connections, too, are not kept", "why", whyNoTrace.Error())
 	}
 	r.replaceDirectly(func(int) {})
 	return true, nil

@@ -17,8 +17,9 @@ import (
 )
 
 var (
-	errOthersRan = errors.New("a system call in the app could not be interrupted, and the other threads have run meanwhile")
-	errClosed    = errors.New("the app has closed the socket")
+	errOthersRan = errors.New(
+		"a system call in the app could not be interrupted, and the other threads have run meanwhile")
+	errClosed = errors.New("the app has closed the socket")
 )
 
 // A swap asks to replace one socket of a process.
@@ -62,7 +63,8 @@ func whileStopped(pid int, work func(ptrace.Caller) error) (err error) {
 // before was read just before the stop. endOf returns when to postpone the remaining swaps, given the start of the
 // first one.
 func exchange(
-	process ptrace.Caller, pid int, before procfs.DescriptorSnapshot, swaps []swap, endOf func(first time.Time) time.Time,
+	process ptrace.Caller, pid int, before procfs.DescriptorSnapshot, swaps []swap,
+	endOf func(first time.Time) time.Time,
 ) error {
 	sockets, err := findOwnedSockets(before, swaps)
 	if err != nil || len(sockets) == 0 {
@@ -271,5 +273,7 @@ func WithCopies(pid int, fds []int, use func(copied int)) error {
 
 // hasOwnFilter reports whether the app has its own seccomp filter, which might kill the process for an injected call.
 func hasOwnFilter(pid int) bool {
-	return slices.ContainsFunc(procfs.Threads(pid), func(tid int) bool { return procfs.HasOwnSeccompFilter(uint32(tid)) })
+	return slices.ContainsFunc(procfs.Threads(pid), func(tid int) bool {
+		return procfs.HasOwnSeccompFilter(uint32(tid))
+	})
 }

@@ -45,7 +45,8 @@ const (
 
 var (
 	errFileLimit = errors.New("cannot take more connections: the launcher is near its limit of open files")
-	errOwnFilter = errors.New("the app has a seccomp filter of its own, which might end it for a call that it would be made to do")
+	errOwnFilter = errors.New(
+		"the app has a seccomp filter of its own, which might end it for a call that it would be made to do")
 )
 
 type stopLimiter struct {

@@ -1,8 +1,8 @@
-// Package cmdpipe has the named pipes of the launcher on Windows, and serves commands on them: one line of JSON for each
-// command and each answer, as on the command socket of Linux.
+// Package cmdpipe has the named pipes of the launcher on Windows, and serves commands on them: one line of JSON for
+// each command and each answer, as on the command socket of Linux.
 //
-// Only the trusted accounts can open such a pipe, and only from this machine. The pipes are synchronous, so a read delays
-// a write on the same connection: their protocols alternate between the two sides.
+// Only the trusted accounts can open such a pipe, and only from this machine. The pipes are synchronous, so a read
+// delays a write on the same connection: their protocols alternate between the two sides.
 package cmdpipe
 
 import (
@@ -44,7 +44,8 @@ type Listener struct {
 	closed     atomic.Bool
 }
 
-// Listen creates the pipe. It fails with ErrTaken if the pipe exists, because its creator would decide about the access.
+// Listen creates the pipe. It fails with ErrTaken if the pipe exists, because its creator would decide about the
+// access.
 func Listen(name string) (*Listener, error) {
 	l := &Listener{path: Path(name)}
 	other, err := Dial(l.path, 0) // Wine 8 ignores the flag below
@@ -71,7 +72,8 @@ func (l *Listener) create(flags uint32) (windows.Handle, error) {
 		windows.PIPE_UNLIMITED_INSTANCES, bufferBytes, bufferBytes, 0, l.attributes)
 }
 
-// Accept returns the next client and its process ID. After Close it returns net.ErrClosed. Only one goroutine may call it.
+// Accept returns the next client and its process ID. After Close it returns net.ErrClosed. Only one goroutine may call
+// it.
 func (l *Listener) Accept() (client *os.File, pid uint32, err error) {
 	_ = windows.ConnectNamedPipe(l.next, nil) // if the client has left already, the first read fails
 	connected := l.next

@@ -56,7 +56,8 @@ func (s Server) serveClient(client *os.File, readOnly error) {
 	lines := bufio.NewScanner(client)
 	lines.Buffer(nil, protocol.MaxLine)
 	for lines.Scan() {
-		// Handle reports what is wrong with the line. It may pass the line on to a newer launcher, which knows more commands.
+		// Handle reports what is wrong with the line. It may pass the line on to a newer launcher, which knows more
+		// commands.
 		c, _ := protocol.DecodeCommand(lines.Bytes())
 		var answer []byte
 		if readOnly != nil && !c.IsReadOnly() {

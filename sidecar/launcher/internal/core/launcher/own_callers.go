@@ -20,7 +20,7 @@ import (
 
 const (
 	// agentPortsName is a file beside the command socket; AGENT_PORTS_FILE in api/hotupgrade_api/pod_layout.py. Without
-	// it, nobody is admitted: on a host, users come from loopback, too.
+	// it, nobody is admitted: on a host, clients come from loopback, too.
 	agentPortsName = "agent-ports"
 	// lateForwardTime is how long after a release the launcher may still begin to forward callers that the release has
 	// left.

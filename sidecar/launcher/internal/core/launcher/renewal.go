@@ -15,11 +15,11 @@ import (
 )
 
 // Prometheus takes each decrease of a counter for a restart. If its scrapes returned to a process that they have left,
-// it would count that process's whole life again. So at the flip, the ports of the metrics are blocked for the old
+// it would count that process's whole life again. So at the switch, the ports of the metrics are blocked for the old
 // process generation. If that serves again after a rollback, a renewal replaces it: an upgrade to a fresh process of
 // the same version, which the agent probes and promotes.
 //
-// If users connect to such a port too, the renewal is urgent: all ports are blocked for the old process, for at most
+// If clients connect to such a port too, the renewal is urgent: all ports are blocked for the old process, for at most
 // the time that the agent has given. Meanwhile the rejected process keeps serving. Clients wait in a queue only if that
 // has exited, because a remote client cannot be moved to another queue, and would be reset if the renewal failed. After
 // a failure, the old process gets its ports back.

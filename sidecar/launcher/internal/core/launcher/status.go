@@ -17,7 +17,7 @@ func (l *Launcher) status() protocol.LauncherStatus {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.upgrades.active()) > 0 {
-		// The agent looks often for the first users, and a whole measurement takes too long for that.
+		// The agent looks often for the first clients, and a whole measurement takes too long for that.
 		l.generations.Accepted.Update()
 	}
 	s := protocol.LauncherStatus{

@@ -30,7 +30,7 @@ type upgrade struct {
 	flippedAt      time.Time
 	stopTimer      func() // of the ready timeout or the rollback window; nil if there is none
 
-	files    *appfiles.Watch // watches the lock and pid files of the old process, until the new one gets users
+	files    *appfiles.Watch // watches the lock and pid files of the old process, until the new one gets traffic
 	conflict string          // see protocol.UpgradeStatus
 
 	meter connections.UsageMeter

@@ -160,7 +160,7 @@ func (l *Launcher) checkRunsLocked(u *upgrade) *protocol.LauncherError {
 }
 
 // awaitTracerLocked prepares the command "weight" or "promote". The old process must be traced before its calls to its
-// own servers can reach the new one, and users must not wait for the tracer of the new one.
+// own servers can reach the new one, and clients must not wait for the tracer of the new one.
 //
 // It releases the lock while it waits, so a crash may end the upgrade meanwhile. Call done when the weights are set or
 // refused.
@@ -200,7 +200,7 @@ func (l *Launcher) checkWeightLocked(u *upgrade, weight, others int) *protocol.L
 	return nil
 }
 
-// setWeightLocked gives the new process generation a percentage of the new connections. Weight 100 is the flip.
+// setWeightLocked gives the new process generation a percentage of the new connections. Weight 100 is the switch.
 func (l *Launcher) setWeightLocked(u *upgrade, weight int) *protocol.LauncherError {
 	began, before, table, others := l.clock.Now(), u.Upgrade, l.generations, l.upgrades.without(u).weight()
 	if refused := l.checkWeightLocked(u, weight, others); refused != nil {
@@ -255,7 +255,7 @@ func (l *Launcher) FlipLocked(g *process.Generation) {
 	}
 }
 
-// takeAllWeightLocked flips an upgrade, even if held upgrades beside it have weight.
+// takeAllWeightLocked gives an upgrade all traffic, even if held upgrades beside it have weight.
 func (l *Launcher) takeAllWeightLocked(u *upgrade) *protocol.LauncherError {
 	weights := map[*upgrade]int{}
 	for _, other := range l.upgrades.without(u).active() {

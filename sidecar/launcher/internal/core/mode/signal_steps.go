@@ -15,7 +15,7 @@ import (
 	"hotupgrade.io/launcher/internal/protocol"
 )
 
-// This file carries out the steps that package succession plans for a flip, a promotion and a rollback.
+// This file carries out the steps that package succession plans for a switch, a promotion and a rollback.
 
 const (
 	// signalTimeout is how long a program gets to react to a signal. Pending signals are delivered in the order of

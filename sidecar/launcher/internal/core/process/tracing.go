@@ -14,9 +14,9 @@ import (
 // traced process. It must see them while they could reach the sockets or files of another process generation, or a
 // parking slot. Between upgrades nothing is traced, and these calls go directly to the kernel.
 //
-// Attaching or detaching stops each thread once, and users should not wait for that. So at a flip, the launcher
-// detaches from the new process before that gets users, and attaches to the old one a moment after it has lost them.
-// Only if the app is known to call its own servers are both traced without a break.
+// Attaching or detaching stops each thread once, and clients should not wait for that. So at a switch, the launcher
+// detaches from the new process before that gets traffic, and attaches to the old one a moment after it has lost its
+// traffic. Only if the app is known to call its own servers are both traced without a break.
 
 const (
 	// A child shares the launcher's memory until its exec, and cannot be traced while a thread of the launcher acts as
@@ -125,7 +125,7 @@ func (t *Table) attachLocked(g *Generation, again bool) {
 		pids = []int{g.PID}
 	case isBesideOld && g.tracing.phase.level != 0 && g.tracing.phase.level != ptrace.UntilBusy:
 		// All of its processes are still traced.
-	case isBesideOld: // a daemon is left out, because it may belong to the old version and serve users
+	case isBesideOld: // a daemon is left out, because it may belong to the old version and serve clients
 		pids = g.PIDsIn(t.List())
 	default:
 		pids = t.PossibleHoldersLocked(&g.Owner, t.List())
@@ -187,7 +187,7 @@ func (t *Table) traceLevelLocked(g *Generation) ptrace.TraceLevel {
 		return ptrace.BreakpointsOnly
 	case g.staysWithoutTraffic() && g.State == protocol.ProcessStarting:
 		return ptrace.BreakpointsOnly
-	case g.staysWithoutTraffic(): // it is probed, and no user waits for it
+	case g.staysWithoutTraffic(): // it is probed, and no client waits for it
 		return ptrace.EverySyscall
 	case g.isRestarting(t.Clock.Now()) && len(t.All) > 1 && t.Sockets.MayMissOwnLocked(&g.Owner):
 		// It must not find itself running.
@@ -226,9 +226,9 @@ func (g *Generation) comingWeight() int {
 // staysWithoutTraffic reports whether it awaits traffic, and no command is about to give it any.
 func (g *Generation) staysWithoutTraffic() bool { return g.AwaitsTraffic() && g.comingWeight() == 0 }
 
-// MayReadLimits reports whether the launcher still shows it the limits of the pod's spec, in place of those of its
-// enlarged container. That needs a stop at every system call. So it lasts only from its exec until it gets users, or is
-// traced in another way.
+// MayReadLimits reports whether the launcher still shows the process generation the limits of the pod's spec, in place
+// of those of its enlarged container. That needs a stop at every system call. So it lasts only from the exec until the
+// process generation gets traffic, or is traced in another way.
 func (g *Generation) MayReadLimits(now time.Time) bool {
 	isFirst := g.tracing.phase.level == ptrace.EverySyscallStrict || !g.HasExecuted()
 	return g.Calls.Substitute != nil && isFirst && (g.staysWithoutTraffic() || g.isRestarting(now))

@@ -35,8 +35,8 @@ func Parse(text string) (Webhook, error) {
 	return Webhook{u}, nil
 }
 
-// Post sends the message as JSON. Chat services show its field "text". Post tries again after a failure that may pass, so a
-// message can arrive twice. It uses the proxy variables, follows no redirect, and takes at most 16 seconds.
+// Post sends the message as JSON. Chat services show its field "text". Post tries again after a failure that may pass,
+// so a message can arrive twice. It uses the proxy variables, follows no redirect, and takes at most 16 seconds.
 func (w Webhook) Post(ctx context.Context, message any) error {
 	body, err := json.Marshal(message)
 	for try, again := 1, err == nil; again; try++ {

@@ -19,7 +19,8 @@ const (
 
 func createOrCheck(root string) error { return CreateFor(root) }
 
-// CreateFor creates the folder of a store that the given accounts may use besides the trusted ones, or checks an existing one.
+// CreateFor creates the folder of a store that the given accounts may use besides the trusted ones, or checks an
+// existing one.
 func CreateFor(root string, accounts ...*windows.SID) error {
 	attributes, err := access.OnlyTrusted(accounts...)
 	path, pathErr := windows.UTF16PtrFromString(root)
@@ -33,8 +34,8 @@ func CreateFor(root string, accounts ...*windows.SID) error {
 	return access.CheckFolder(root, accounts...)
 }
 
-// Pin keeps the store's folder open until the process exits, and checks it again. Whoever can change a folder above it can then
-// not put another one in its place.
+// Pin keeps the store's folder open until the process exits, and checks it again. Whoever can change a folder above it
+// can then not put another one in its place.
 func (s Store) Pin() error {
 	const shared = windows.FILE_SHARE_READ | windows.FILE_SHARE_WRITE
 	path, err := windows.UTF16PtrFromString(s.Root)
@@ -50,8 +51,8 @@ func (s Store) Pin() error {
 	return nil
 }
 
-// rename returns when the change is on the disk. It tries again while another process has one of the files open, as virus
-// scanners do.
+// rename returns when the change is on the disk. It tries again while another process has one of the files open, as
+// virus scanners do.
 func rename(from, to string) error {
 	source, sourceErr := windows.UTF16PtrFromString(from)
 	target, targetErr := windows.UTF16PtrFromString(to)

@@ -62,8 +62,8 @@ func Revision(digest string) string {
 	return strings.ToLower(digest[:min(revisionLength, len(digest))])
 }
 
-// Stage copies content into the store, and returns the path of the file, whose last part is name. If the store has that file
-// intact, content is not read. If content has another digest, the error wraps artifact.ErrVerification.
+// Stage copies content into the store, and returns the path of the file, whose last part is name. If the store has that
+// file intact, content is not read. If content has another digest, the error wraps artifact.ErrVerification.
 func (s Store) Stage(content io.Reader, digest, name string) (string, error) {
 	if err := CheckDigest(digest); err != nil {
 		return "", fmt.Errorf("cannot stage %s: %w", name, err)
@@ -96,8 +96,8 @@ func (s Store) Find(digest string) string {
 	return ""
 }
 
-// Commit makes the record the one that a launcher starts from now on. Its Program.File is a path that Stage returned. With
-// nil, a launcher starts the program of its own command.
+// Commit makes the record the one that a launcher starts from now on. Its Program.File is a path that Stage returned.
+// With nil, a launcher starts the program of its own command.
 func (s Store) Commit(record *protocol.RevisionRecord) (err error) {
 	path := filepath.Join(s.Root, currentFile)
 	if record == nil {
@@ -195,8 +195,8 @@ func (s Store) replace(path string, mode fs.FileMode, write func(io.Writer) erro
 	return err
 }
 
-// StageFile copies the record's file to the store, under the name of original. It returns the record of the copy, which is bound
-// to original: when that file changes, as after an installation by other means, the version no longer applies.
+// StageFile copies the record's file to the store, under the name of original. It returns the record of the copy, which
+// is bound to original: when that file changes, as after an installation by other means, the version no longer applies.
 func (s Store) StageFile(record protocol.RevisionRecord, original string) (protocol.RevisionRecord, error) {
 	if artifact.IsFolder(record.Program.File) {
 		return record, fmt.Errorf("cannot stage %s: it is a folder, and a version must be one file", record.Program.File)
@@ -213,8 +213,8 @@ func (s Store) StageFile(record protocol.RevisionRecord, original string) (proto
 	return record, err
 }
 
-// Intact returns the committed record, or nil if there is none. It returns nil and the reason if the record's file is damaged, or
-// if the file that it replaces has changed. original returns the path of that for Program.Replaces.
+// Intact returns the committed record, or nil if there is none. It returns nil and the reason if the record's file is
+// damaged, or if the file that it replaces has changed. original returns the path of that for Program.Replaces.
 func (s Store) Intact(original func(replaces string) (string, error)) (*protocol.RevisionRecord, error) {
 	record, err := s.Current()
 	if record == nil {

@@ -31,8 +31,8 @@ func asText(raw io.Reader) io.Reader {
 	return transform.NewReader(raw, unicode.BOMOverride(unicode.UTF8.NewDecoder()))
 }
 
-// findDigest returns the digest of the entry that fits the URL's path best. It returns "" if none has the file's name, or if the
-// best ones disagree. The text may also be only a digest.
+// findDigest returns the digest of the entry that fits the URL's path best. It returns "" if none has the file's name,
+// or if the best ones disagree. The text may also be only a digest.
 func findDigest(text, urlPath string) (found string) {
 	if only := strings.Trim(text, " \t\r\n*-"); store.CheckDigest(only) == nil { // sha256sum calls its standard input "-"
 		return strings.ToLower(only)

@@ -32,8 +32,8 @@ var transport = &http.Transport{Proxy: http.ProxyFromEnvironment, DisableCompres
 
 var errTooLarge = errors.New("too large")
 
-// A download reads a source. It sends the request at the first Read, so a file that is staged already costs none. Each error
-// is a *failure.
+// A download reads a source. It sends the request at the first Read, so a file that is staged already costs none. Each
+// error is a *failure.
 type download struct {
 	source
 	ctx      context.Context
@@ -134,7 +134,8 @@ func (s source) digestFrom(ctx context.Context, sums *url.URL) (string, error) {
 
 var plainName = regexp.MustCompile(`^\w[\w.+-]{0,99}$`)
 
-// fileName returns the name for the staged file. That of a replaced word comes first: an interpreter looks at the extension.
+// fileName returns the name for the staged file. That of a replaced word comes first: an interpreter looks at the
+// extension.
 func fileName(u *url.URL, replaces string) string {
 	for _, text := range []string{replaces, u.Path} {
 		if name := text[strings.LastIndexAny(text, `/\`)+1:]; plainName.MatchString(name) {
@@ -174,8 +175,8 @@ func isSameOrigin(a, b *url.URL) bool {
 	return a.Scheme == b.Scheme && strings.EqualFold(a.Host, b.Host)
 }
 
-// get sends a GET request, and follows the redirects that keep its protection. An http.Client would put whole URLs into its
-// errors and into the header Referer.
+// get sends a GET request, and follows the redirects that keep its protection. An http.Client would put whole URLs into
+// its errors and into the header Referer.
 func get(ctx context.Context, u *url.URL, send func(*http.Request) (*http.Response, error)) (*http.Response, error) {
 	for range maxRequests {
 		request := &http.Request{Method: http.MethodGet, URL: u, Header: http.Header{"User-Agent": {"hotupgrade"}, "Accept": {"*/*"}}}

@@ -9,8 +9,8 @@ import (
 	"hotupgrade.io/launcher/internal/protocol"
 )
 
-// An audit line has these reasons, besides those for which the launcher rolls back. Where the agent of a pod has the same
-// failure, it has the same name. docs/hosts.md explains them.
+// An audit line has these reasons, besides those for which the launcher rolls back. Where the agent of a pod has the
+// same failure, it has the same name. docs/hosts.md explains them.
 const (
 	reasonAudit         = "AuditFailed"
 	reasonBusy          = string(protocol.CodeBusy)

@@ -19,8 +19,8 @@ import (
 	"hotupgrade.io/launcher/internal/protocol"
 )
 
-// linuxHost writes the store, which the launcher only reads. The launcher starts the new process from its own path of the
-// store, and verifies the digest. That proves that it can read there what a restart needs.
+// linuxHost writes the store, which the launcher only reads. The launcher starts the new process from its own path of
+// the store, and verifies the digest. That proves that it can read there what a restart needs.
 type linuxHost struct {
 	launcher launcherProcess
 	store    store.Store
@@ -138,8 +138,8 @@ func inspectLauncher(pid int) (launcherProcess, error) {
 	return p, nil
 }
 
-// baseAtRestart returns the base that the launcher would find at its next start. The one in its status was hashed once, and a
-// package may have replaced the file since. A commit for that old base would be ignored.
+// baseAtRestart returns the base that the launcher would find at its next start. The one in its status was hashed once,
+// and a package may have replaced the file since. A commit for that old base would be ignored.
 func (p launcherProcess) baseAtRestart(known protocol.Base, replaces string) protocol.Base {
 	word := p.command[0]
 	if slices.Contains(p.command, replaces) {

@@ -41,8 +41,8 @@ func openHost(socket string, pid int) (host, error) {
 	return nil, fail(reasonStore, "cannot lock out other updates: %v", err)
 }
 
-// accountsOf returns the account of a process, because a service may have one of its own. If that is hidden it returns none,
-// and a launcher that cannot read the file says so.
+// accountsOf returns the account of a process, because a service may have one of its own. If that is hidden it returns
+// none, and a launcher that cannot read the file says so.
 func accountsOf(pid int) []*windows.SID {
 	process, err := windows.OpenProcess(windows.PROCESS_QUERY_LIMITED_INFORMATION, false, uint32(pid))
 	if err != nil {

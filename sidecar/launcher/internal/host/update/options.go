@@ -35,7 +35,8 @@ type Options struct {
 	webhook  *notify.Webhook // nil: none
 }
 
-// texts holds the options that are checked after parsing, because package flag repeats a wrong value, and it may be secret.
+// texts holds the options that are checked after parsing, because package flag repeats a wrong value, and it may be
+// secret.
 type texts struct{ sums, tokenFile, webhook, probe string }
 
 // Parse reads the command line. Its errors repeat no URL that may have a secret.

@@ -36,8 +36,8 @@ const (
 	uncommit // it was rolled back between its commit and its promotion
 )
 
-// planRepair looks at the launcher's upgrades. No other run is alive, because this one has the lock. committed is the revision
-// that this program committed last, or "".
+// planRepair looks at the launcher's upgrades. No other run is alive, because this one has the lock. committed is the
+// revision that this program committed last, or "".
 func planRepair(s *protocol.LauncherStatus, want version, committed string) (repair, error) {
 	for _, u := range s.Upgrades() {
 		if !u.State.Final() && !strings.HasPrefix(u.ID, idPrefix) {
@@ -59,7 +59,7 @@ func planRepair(s *protocol.LauncherStatus, want version, committed string) (rep
 	return noRepair, nil
 }
 
-// checkMode refuses a launcher that cannot start a process which users do not reach.
+// checkMode refuses a launcher that cannot start a process which clients do not reach.
 func checkMode(s *protocol.LauncherStatus) error {
 	switch {
 	case !s.Mode.HandsOver() || s.HotCapable != nil && !*s.HotCapable:
@@ -73,8 +73,8 @@ func checkMode(s *protocol.LauncherStatus) error {
 // faults are the reasons for a rollback that another try would have, too.
 var faults = []protocol.RollbackReason{protocol.RollbackExited, protocol.RollbackNotReady, protocol.RollbackProbeFailed, protocol.RollbackOutOfMemory}
 
-// checkNotRejected keeps a timer from giving users a bad version again and again. A version is rejected if it failed in the
-// last upgrade, or if somebody rolled that back; the rollbacks of this program have a message.
+// checkNotRejected keeps a timer from giving clients a bad version again and again. A version is rejected if it failed
+// in the last upgrade, or if somebody rolled that back; the rollbacks of this program have a message.
 func checkNotRejected(s *protocol.LauncherStatus, want version) error {
 	u := s.Upgrade
 	if u == nil || u.State != protocol.UpgradeRolledBack || !strings.HasPrefix(u.ID, want.idPrefix()) {
@@ -97,7 +97,7 @@ func endOf(u protocol.UpgradeStatus) error {
 	return fail(reasonBusy, "another command changed the weight of the new process")
 }
 
-// serving returns the process generation that has all users, or the zero value.
+// serving returns the process generation that has all traffic, or the zero value.
 func serving(s *protocol.LauncherStatus) protocol.ProcessGeneration {
 	for _, g := range s.Generations {
 		if g.State == protocol.ProcessServing && g.Weight == 100 {
@@ -118,7 +118,8 @@ func digestsInUse(s *protocol.LauncherStatus) (digests []string) {
 	return digests
 }
 
-// revisionBefore returns the revision that the upgrade with this ID replaces, or without such an upgrade the serving one.
+// revisionBefore returns the revision that the upgrade with this ID replaces, or without such an upgrade the serving
+// one.
 func revisionBefore(s *protocol.LauncherStatus, id string) string {
 	for _, g := range s.Generations {
 		if g.Number == s.UpgradeByID(id).Replaces {

@@ -38,8 +38,8 @@ type auditLine struct {
 	Seconds float64 `json:"seconds"`
 }
 
-// Run updates the server, and returns the exit code. It is 0 only if the version serves and is committed. The audit line goes
-// to stdout, and messages to stderr. If ctx ends before the commit, Run rolls back.
+// Run updates the server, and returns the exit code. It is 0 only if the version serves and is committed. The audit
+// line goes to stdout, and messages to stderr. If ctx ends before the commit, Run rolls back.
 func Run(ctx context.Context, o Options, stdout, stderr io.Writer) int {
 	say := func(format string, args ...any) { fmt.Fprintf(stderr, cli.Program+": "+format+"\n", args...) }
 	u := &updater{Options: o, want: version{o.digest, o.replaces}, call: commanderOf(o.socket), probe: o.health.probe, progress: say}

@@ -1,8 +1,9 @@
 // Package update is the program hotupgrade-update: it brings the server of a launcher to the version behind a URL.
 //
-// The steps are: lock, repair, download, start, dark probes, flip, probes of the rollback window, commit, promote. A failure
-// or a stop signal at any of them rolls back. The program has no state of its own. If it is killed, the launcher holds the
-// upgrade as it is, and the next run reads from the launcher's status and the store what is left to do (plan.go).
+// The steps are: lock, repair, download, start, dark probes, switch, probes of the rollback window, commit, promote. A
+// failure or a stop signal at any of them rolls back. The program has no state of its own. If it is killed, the
+// launcher holds the upgrade as it is, and the next run reads from the launcher's status and the store what is left to
+// do (plan.go).
 //
 // What differs between Linux and Windows is behind the interface host.
 package update
@@ -199,7 +200,7 @@ func (u *updater) current() protocol.UpgradeStatus { return u.status.UpgradeByID
 // longestWait bounds one command "wait", and so the time until a stop signal is noticed.
 const longestWait = 250 * time.Millisecond
 
-// prove probes the new process, gives it all users, and probes it during the rollback window.
+// prove probes the new process, gives it all traffic, and probes it during the rollback window.
 func (u *updater) prove(ctx context.Context) error {
 	if u.current().State == protocol.UpgradeListening {
 		u.progress("process generation %d listens; probing it", u.current().Generation)
@@ -219,7 +220,8 @@ func (u *updater) prove(ctx context.Context) error {
 	return u.watch(ctx, protocol.UpgradeFlipped, u.health.window, u.health.afterFlip, "in the rollback window")
 }
 
-// watch probes until judge decides, while the upgrade stays in the given state. A promotion by somebody else ends it early.
+// watch probes until judge decides, while the upgrade stays in the given state. A promotion by somebody else ends it
+// early.
 func (u *updater) watch(ctx context.Context, state protocol.UpgradeState, length time.Duration, judge func(streak, bool) verdict, when string) error {
 	var probes streak
 	var next time.Time

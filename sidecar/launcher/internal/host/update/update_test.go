@@ -19,7 +19,7 @@ type world struct {
 	old, new string // digests
 	upgrade  *protocol.UpgradeStatus
 	record   string
-	sick     string            // the digest whose probes fail after the flip
+	sick     string            // the digest whose probes fail after the switch
 	before   func(step string) // is called ahead of each command and each change of the store
 	steps    []string
 }

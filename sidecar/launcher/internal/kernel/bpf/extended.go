@@ -125,7 +125,8 @@ func CreateMap(kind, key, value, entries uint32) (int, error) {
 	a := struct{ kind, key, value, entries, flags uint32 }{kind, key, value, entries, 0}
 	fd, err := bpf(unix.BPF_MAP_CREATE, unsafe.Pointer(&a), unsafe.Sizeof(a))
 	if err != nil {
-		return -1, fmt.Errorf("cannot make a table in the kernel (CAP_BPF is needed, and a profile that allows bpf): %w", err)
+		return -1, fmt.Errorf(
+			"cannot make a table in the kernel (CAP_BPF is needed, and a profile that allows bpf): %w", err)
 	}
 	unix.CloseOnExec(fd)
 	return fd, nil

@@ -43,10 +43,12 @@ func TestMemoryIsReadFromBothVersionsOfCgroups(t *testing.T) {
 			"memory/memory.usage_in_bytes": "9000\n", "memory/memory.limit_in_bytes": "10000\n"}, 9000, 10000},
 		"v2, active file pages": {"0::/\n", map[string]string{
 			"memory.current": "240000\n", "memory.max": "256000\n",
-			"memory.stat": "anon 10000\nfile 228000\nshmem 3000\nfile_dirty 2000\ninactive_anon 3000\ninactive_file 25000\nactive_file 198000\nunevictable 2000\n"}, 17000, 256000},
+			"memory.stat": "anon 10000\nfile 228000\nshmem 3000\nfile_dirty 2000\ninactive_anon 3000\n" +
+				"inactive_file 25000\nactive_file 198000\nunevictable 2000\n"}, 17000, 256000},
 		"v1, active file pages": {"4:memory:/k/c\n", map[string]string{
 			"memory/k/c/memory.usage_in_bytes": "240000\n", "memory/k/c/memory.limit_in_bytes": "256000\n",
-			"memory/k/c/memory.stat": "inactive_file 1\nactive_file 2\ntotal_shmem 3000\ntotal_dirty 2000\ntotal_inactive_file 25000\ntotal_active_file 198000\ntotal_unevictable 2000\n"}, 17000, 256000},
+			"memory/k/c/memory.stat": "inactive_file 1\nactive_file 2\ntotal_shmem 3000\ntotal_dirty 2000\n" +
+				"total_inactive_file 25000\ntotal_active_file 198000\ntotal_unevictable 2000\n"}, 17000, 256000},
 		"files that grow between the two reads": {"0::/\n", map[string]string{
 			"memory.current": "5000\n", "memory.max": "6000\n",
 			"memory.stat": "inactive_file 4000\nactive_file 2000\n"}, 0, 6000},
@@ -55,12 +57,14 @@ func TestMemoryIsReadFromBothVersionsOfCgroups(t *testing.T) {
 			0},
 		"v2, cached dentries": {"0::/\n", map[string]string{
 			"memory.current": "240000\n", "memory.max": "256000\n",
-			"memory.stat": "anon 10000\nslab_reclaimable 190000\nslab_unreclaimable 5000\nslab 195000\ninactive_file 20000\n"}, 30000, 256000},
+			"memory.stat": "anon 10000\nslab_reclaimable 190000\nslab_unreclaimable 5000\n" +
+				"slab 195000\ninactive_file 20000\n"}, 30000, 256000},
 		"v1, cached dentries": {"4:memory:/k/c\n", map[string]string{
 			"memory/k/c/memory.usage_in_bytes": "240000\n", "memory/k/c/memory.limit_in_bytes": "256000\n",
 			"memory/k/c/memory.kmem.usage_in_bytes": "200000\n",
 			"memory/k/c/memory.stat":                "total_inactive_file 20000\n",
-			"meminfo":                               "MemTotal:  900 kB\nSlab:  90 kB\nSReclaimable:  75 kB\nSUnreclaim:  15 kB\nKernelStack:  4 kB\nPageTables:  5 kB\nPercpu:  1 kB\n"}, 70000, 256000},
+			"meminfo": "MemTotal:  900 kB\nSlab:  90 kB\nSReclaimable:  75 kB\n" +
+				"SUnreclaim:  15 kB\nKernelStack:  4 kB\nPageTables:  5 kB\nPercpu:  1 kB\n"}, 70000, 256000},
 		"none":      {"", nil, 0, 0},
 		"malformed": {"0::\nx\n", map[string]string{"memory.current": "?", "memory.max": ""}, 0, 0},
 	} {

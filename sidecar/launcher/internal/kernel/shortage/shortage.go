@@ -19,7 +19,8 @@ const (
 
 // causes explains the errors of open(2), fork(2), execve(2) and socket(2) that mean a lack of resources.
 var causes = map[unix.Errno]string{
-	unix.EAGAIN:  "the container, or its user, has all the processes and threads that it may have (pids.max, ulimit -u)",
+	unix.EAGAIN: "the container, or its user, has all the processes and threads that it may have " +
+		"(pids.max, ulimit -u)",
 	unix.ENOMEM:  "the kernel has no memory for it",
 	unix.ENOBUFS: "the kernel has no memory for it",
 	unix.EMFILE:  "the launcher has all the files open that it may have (ulimit -n)",

@@ -52,8 +52,8 @@ func TestWorkOfAnOldProcess(t *testing.T) {
 		"look during a swap": {func(time.Time) Activity {
 			return Activity{MayLackClients: true}
 		}, Work{ActiveClients: 1}},
-		"QUIC":               {func(now time.Time) Activity { return Activity{LastDatagram: now} }, user},
-		"QUIC without users": {func(time.Time) Activity { return Activity{LastDatagram: switchedAt} }, Work{}},
+		"QUIC":                 {func(now time.Time) Activity { return Activity{LastDatagram: now} }, user},
+		"QUIC without clients": {func(time.Time) Activity { return Activity{LastDatagram: switchedAt} }, Work{}},
 	} {
 		var m WorkMeter
 		for second := range 6 {

@@ -31,7 +31,9 @@ func (e *Exclusions) Set(text string) error {
 	for word := range strings.SplitSeq(text, ",") {
 		one, err := parseExclusion(word)
 		if err != nil {
-			return fmt.Errorf("%q is none of 9090, 9000-9099, 127.0.0.1, 127.0.0.1:9090, [::1]:9090, unix:/PATH, unix:*: %w", word, err)
+			return fmt.Errorf(
+				"%q is none of 9090, 9000-9099, 127.0.0.1, 127.0.0.1:9090, [::1]:9090, unix:/PATH, unix:*: %w",
+				word, err)
 		}
 		*e = append(*e, one)
 	}

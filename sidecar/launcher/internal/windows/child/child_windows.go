@@ -1,7 +1,7 @@
 // Package child starts a process on Windows so that it can be stopped gracefully, and leaves no process behind.
 //
-// Each child has a hidden console, so Ctrl-C there reaches only its processes. It also has a job object, which ends them when the
-// child exits or when this process does.
+// Each child has a hidden console, so Ctrl-C there reaches only its processes. It also has a job object, which ends
+// them when the child exits or when this process does.
 package child
 
 import (

@@ -27,8 +27,8 @@ var (
 // AllowInterrupts makes later children receive Ctrl-C. They would inherit that this process was started to ignore it.
 func AllowInterrupts() { _, _, _ = setCtrlHandler.Call(0, 0) }
 
-// Interrupt sends CTRL_C_EVENT or CTRL_BREAK_EVENT to the console of the process. A helper process does that, because a process
-// can be attached to only one console, and receives its events too.
+// Interrupt sends CTRL_C_EVENT or CTRL_BREAK_EVENT to the console of the process. A helper process does that, because a
+// process can be attached to only one console, and receives its events too.
 func (p *Process) Interrupt(event uint32) error {
 	self, err := os.Executable()
 	if err != nil {

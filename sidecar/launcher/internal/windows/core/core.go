@@ -1,7 +1,7 @@
 // Package core is the launcher's state machine on Windows: process generations, upgrades and drains.
 //
-// It has the states and commands of Linux, with one upgrade at a time. It acts only through a System, so its tests run everywhere.
-// These rules hold:
+// It has the states and commands of Linux, with one upgrade at a time. It acts only through a System, so its tests run
+// everywhere. These rules hold:
 //
 //   - A process gets connections only while it is the serving one, or the new one of an open upgrade with a weight.
 //   - The old process is stopped only after the new version is committed.
@@ -105,8 +105,8 @@ func (l *Launcher) Ended() <-chan uint32 { return l.ended }
 // EndLameDuck ends the lame duck time of all processes, now and later. Call it once.
 func (l *Launcher) EndLameDuck() { close(l.hurry) }
 
-// Stop rolls an open upgrade back, drains all processes, and returns when they have exited. Call it when no more connections are
-// accepted.
+// Stop rolls an open upgrade back, drains all processes, and returns when they have exited. Call it when no more
+// connections are accepted.
 func (l *Launcher) Stop() {
 	l.mu.Lock()
 	l.stopping = true

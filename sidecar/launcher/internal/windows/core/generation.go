@@ -14,7 +14,8 @@ import (
 // This file follows a process generation from its start to its exit.
 
 const (
-	// settleTime lets a process read the requests of its last connections. Go's server drops those that it reads after its stop.
+	// settleTime lets a process read the requests of its last connections. Go's server drops those that it reads after
+	// its stop.
 	settleTime   = 250 * time.Millisecond
 	queueTimeout = time.Second      // for a process to take the connections that it was given
 	unlockTime   = 10 * time.Second // Windows may keep a file locked for a moment after its process has exited

@@ -51,8 +51,8 @@ func (l *Launcher) openUpgradeLocked() *upgrade {
 	return l.upgrade
 }
 
-// start begins an upgrade. Repeating it with the same ID changes nothing. If the version cannot be started, the command succeeds,
-// and the upgrade is recorded as rolled back.
+// start begins an upgrade. Repeating it with the same ID changes nothing. If the version cannot be started, the command
+// succeeds, and the upgrade is recorded as rolled back.
 func (l *Launcher) start(c protocol.Command) *protocol.LauncherError {
 	l.starting.Lock()
 	defer l.starting.Unlock()

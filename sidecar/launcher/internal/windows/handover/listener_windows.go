@@ -18,13 +18,14 @@ import (
 
 const (
 	addressBytes = uint32(unsafe.Sizeof(windows.RawSockaddrAny{})) + 16 // see AcceptEx
-	// backlog is passed negated, as SOMAXCONN_HINT does. SOMAXCONN gives only about 200 places, and Windows refuses the next client.
+	// backlog is passed negated, as SOMAXCONN_HINT does. SOMAXCONN gives only about 200 places, and Windows refuses the
+	// next client.
 	backlog     = 65535
 	acceptPause = 100 * time.Millisecond
 )
 
-// A Listener is a listening socket that belongs to no completion port. So several processes can accept on it at the same time,
-// and each can pass the connections on.
+// A Listener is a listening socket that belongs to no completion port. So several processes can accept on it at the
+// same time, and each can pass the connections on.
 type Listener struct {
 	Socket  windows.Handle
 	Address netip.AddrPort
@@ -58,8 +59,8 @@ func Listen(address netip.AddrPort) (Listener, error) {
 	return Listener{socket, winsock.AddrPort(target)}, nil
 }
 
-// CheckFree returns an error if another program answers on the port on loopback. Windows would allow a wildcard address beside
-// that one, and the other program would keep its clients.
+// CheckFree returns an error if another program answers on the port on loopback. Windows would allow a wildcard address
+// beside that one, and the other program would keep its clients.
 func CheckFree(address netip.AddrPort) error {
 	if !address.Addr().IsUnspecified() {
 		return nil
@@ -79,7 +80,8 @@ func familyOf(address netip.AddrPort) int32 {
 	return windows.AF_INET6
 }
 
-// serve calls accepted for each connection until stop is closed. Connections that it has not accepted stay in the backlog.
+// serve calls accepted for each connection until stop is closed. Connections that it has not accepted stay in the
+// backlog.
 func (l Listener) serve(stop <-chan struct{}, accepted func(windows.Handle)) {
 	runtime.LockOSThread() // Windows cancels an operation when the thread that began it ends
 	defer runtime.UnlockOSThread()
@@ -113,14 +115,16 @@ func (l Listener) serve(stop <-chan struct{}, accepted func(windows.Handle)) {
 	_, _ = windows.CloseHandle(completed), windows.CloseHandle(stopped)
 }
 
-// An acceptance is the memory of one call of AcceptEx. The kernel writes to it later, so it must not be on a stack, which moves.
+// An acceptance is the memory of one call of AcceptEx. The kernel writes to it later, so it must not be on a stack,
+// which moves.
 type acceptance struct {
 	overlapped   windows.Overlapped
 	addresses    [2 * addressBytes]byte
 	bytes, flags uint32
 }
 
-// accept waits for a connection, or for the event stopped. It returns a connection that arrives during the cancellation.
+// accept waits for a connection, or for the event stopped. It returns a connection that arrives during the
+// cancellation.
 func (l Listener) accept(completed, stopped windows.Handle) (windows.Handle, error) {
 	socket, err := winsock.New(familyOf(l.Address))
 	if err != nil {

@@ -120,7 +120,8 @@ func (p *passer) give(c client) bool {
 	return true
 }
 
-// serveDark gives its connections no deadline, so that the router closes them in place of passing them to another process.
+// serveDark gives its connections no deadline, so that the router closes them in place of passing them to another
+// process.
 func (p *passer) serveDark(index int) {
 	dark := p.ports[index].dark
 	dark.serve(p.closed, func(socket windows.Handle) {

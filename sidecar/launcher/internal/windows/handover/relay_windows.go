@@ -24,8 +24,8 @@ const (
 	halfCloseTime = time.Minute // for a client to close after the process has
 	bufferBytes   = 64 << 10
 
-	// Each relayed connection takes a port, which stays in TIME_WAIT for minutes. With Windows' 16,384 dynamic ports, that allows
-	// about 100 connections a second. With SO_PORT_SCALABILITY, each source address has that many ports.
+	// Each relayed connection takes a port, which stays in TIME_WAIT for minutes. With Windows' 16,384 dynamic ports,
+	// that allows about 100 connections a second. With SO_PORT_SCALABILITY, each source address has that many ports.
 	sourceAddresses   = 250
 	soPortScalability = 0x3006
 )

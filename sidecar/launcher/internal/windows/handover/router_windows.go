@@ -1,7 +1,8 @@
-// Package handover accepts the connections of the app's ports on Windows, and gives each one to a process generation, by weight.
+// Package handover accepts the connections of the app's ports on Windows, and gives each one to a process generation,
+// by weight.
 //
-// In mode Pass the process gets the socket itself. In mode Relay it listens on loopback, and the launcher copies the bytes. A
-// connection that a process has not taken goes to the other one.
+// In mode Pass the process gets the socket itself. In mode Relay it listens on loopback, and the launcher copies the
+// bytes. A connection that a process has not taken goes to the other one.
 package handover
 
 import (
@@ -59,8 +60,8 @@ type Router struct {
 	credit       []int    // for each port; see selectsNew
 }
 
-// NewRouter returns a router that accepts from the first call of Steer with a receiver on. Until then, another launcher may serve
-// all connections.
+// NewRouter returns a router that accepts from the first call of Steer with a receiver on. Until then, another launcher
+// may serve all connections.
 func NewRouter(listeners []Listener) *Router {
 	return &Router{listeners: listeners, stop: make(chan struct{}), credit: make([]int, len(listeners))}
 }

@@ -51,7 +51,8 @@ func (h *host) handle(command string, line []byte) []byte {
 	return h.forward("status", []byte(statusLine))
 }
 
-// forward waits for a launcher that is starting. It repeats a command that may have arrived only if that changes nothing.
+// forward waits for a launcher that is starting. It repeats a command that may have arrived only if that changes
+// nothing.
 func (h *host) forward(command string, line []byte) []byte {
 	for end := time.Now().Add(startTimeout); ; time.Sleep(retryPause) {
 		answer, err := h.current.Load().exchange(line)
@@ -64,8 +65,8 @@ func (h *host) forward(command string, line []byte) []byte {
 	}
 }
 
-// replaceWith starts the new launcher beside the old one. It starts the committed version of the app, and accepts too when that
-// listens. Only then does the old one stop accepting, and drain its process.
+// replaceWith starts the new launcher beside the old one. It starts the committed version of the app, and accepts too
+// when that listens. Only then does the old one stop accepting, and drain its process.
 func (h *host) replaceWith(ctx context.Context, c protocol.Command) error {
 	defer h.prune()
 	record := protocol.RevisionRecord{Revision: store.Revision(c.SHA256), Program: protocol.Program{File: c.File, SHA256: c.SHA256}}

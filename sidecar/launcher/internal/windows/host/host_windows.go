@@ -2,9 +2,9 @@
 //
 //	host (listeners, command pipe) ──> launcher (state machine, accepts) ──> process generations of the app
 //
-// A Windows process cannot execute another program. So the host never changes, and does little: it keeps the listeners open,
-// passes commands on, and starts a launcher again when it has crashed or is to be replaced. Meanwhile connections wait in the
-// backlog. All processes end with the host.
+// A Windows process cannot execute another program. So the host never changes, and does little: it keeps the listeners
+// open, passes commands on, and starts a launcher again when it has crashed or is to be replaced. Meanwhile connections
+// wait in the backlog. All processes end with the host.
 package host
 
 import (
@@ -52,8 +52,9 @@ type host struct {
 	all     map[*running]bool // only Run's goroutine uses it
 }
 
-// Run runs the app until ctx is done, and then stops it gracefully. args are the arguments of `run` that c was parsed from.
-// started is called when the ports are open and commands are taken. The exit code is 0 after a stop, or else the app's.
+// Run runs the app until ctx is done, and then stops it gracefully. args are the arguments of `run` that c was parsed
+// from. started is called when the ports are open and commands are taken. The exit code is 0 after a stop, or else the
+// app's.
 //
 // Run may be called only once in a process. All output goes to os.Stdout and os.Stderr.
 func Run(ctx context.Context, c config.Config, args []string, started func()) (code int, err error) {

@@ -1,8 +1,8 @@
-// Package launcher is the replaceable process of `run` on Windows. It connects the state machine of the package core with the
-// store, the listeners and the app's processes. The package host starts it.
+// Package launcher is the replaceable process of `run` on Windows. It connects the state machine of the package core
+// with the store, the listeners and the app's processes. The package host starts it.
 //
-// A host may be much older than its launcher, so what they tell each other must not change: the command, Setup, the line Replaced
-// and ExitAppEnded.
+// A host may be much older than its launcher, so what they tell each other must not change: the command, Setup, the
+// line Replaced and ExitAppEnded.
 package launcher
 
 import (
@@ -33,8 +33,8 @@ const (
 	Command = "run-under-host"
 	// Replaced is a line on the standard input: another launcher accepts now. The end of the input means a stop.
 	Replaced = "replaced"
-	// ExitAppEnded is set in the exit code if the app has ended and --on-exit says not to restart it. The lowest 16 bits are the
-	// app's. Windows reserves this bit for applications.
+	// ExitAppEnded is set in the exit code if the app has ended and --on-exit says not to restart it. The lowest 16
+	// bits are the app's. Windows reserves this bit for applications.
 	ExitAppEnded = 1 << 29
 
 	flushTimeout = 5 * time.Second

@@ -33,8 +33,8 @@ type system struct {
 	processes sync.WaitGroup // until their output is written
 }
 
-// committed returns the version to start. If that is not the one in the store, it also returns why. A file that is locked
-// says nothing about the version, so that is an error.
+// committed returns the version to start. If that is not the one in the store, it also returns why. A file that is
+// locked says nothing about the version, so that is an error.
 func (s *system) committed() (v core.Version, superseded string, err error) {
 	record, err := s.store.Intact(s.original)
 	if errors.Is(err, windows.ERROR_SHARING_VIOLATION) {

@@ -1,5 +1,5 @@
-// Package selftest prints what a Windows host allows. It tries each thing with the launcher's own packages, in a temporary folder
-// and on loopback.
+// Package selftest prints what a Windows host allows. It tries each thing with the launcher's own packages, in a
+// temporary folder and on loopback.
 package selftest
 
 import (
@@ -123,7 +123,8 @@ func elevated() error {
 	return nil
 }
 
-// providers lists those for TCP. A layered one, as some virus scanners and VPNs install, may not support a passed socket.
+// providers lists those for TCP. A layered one, as some virus scanners and VPNs install, may not support a passed
+// socket.
 func providers() (string, error) {
 	found, protocols := make([]windows.WSAProtocolInfo, maxProviders), []int32{windows.IPPROTO_TCP, 0}
 	size := uint32(maxProviders * unsafe.Sizeof(found[0]))

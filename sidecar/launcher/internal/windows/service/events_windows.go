@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/windows/svc/eventlog"
 )
 
-// An eventID is the ID of an entry in the Event Log. Administrators filter by it, so it must not change. Its hundreds give the
-// level. The message file, EventCreate.exe, has the IDs up to 1000.
+// An eventID is the ID of an entry in the Event Log. Administrators filter by it, so it must not change. Its hundreds
+// give the level. The message file, EventCreate.exe, has the IDs up to 1000.
 type eventID uint32
 
 const (

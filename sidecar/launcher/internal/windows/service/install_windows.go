@@ -109,8 +109,8 @@ func allowStart(s *mgr.Service, a account) error {
 	return windows.SetSecurityInfo(s.Handle, windows.SE_SERVICE, windows.DACL_SECURITY_INFORMATION, nil, nil, list, nil)
 }
 
-// createStore only checks a store that exists. The account may have put links there, through which a new access list would reach
-// other files.
+// createStore only checks a store that exists. The account may have put links there, through which a new access list
+// would reach other files.
 func createStore(root string, a account) error {
 	var missing []string
 	for folder := root; !slices.Contains(missing, folder); folder = filepath.Dir(folder) {

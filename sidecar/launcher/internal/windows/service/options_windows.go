@@ -88,8 +88,8 @@ func split(flags *flag.FlagSet, args []string) (own, others, command []string) {
 	return own, others, args
 }
 
-// runArguments returns arguments of `run` that depend on neither the working directory nor the variables of the installing user.
-// The last one of an option counts.
+// runArguments returns arguments of `run` that depend on neither the working directory nor the variables of the
+// installing user. The last one of an option counts.
 func runArguments(name string, options, command []string) ([]string, error) {
 	data, err := windows.KnownFolderPath(windows.FOLDERID_ProgramData, 0)
 	if err != nil {
@@ -111,8 +111,8 @@ func runArguments(name string, options, command []string) ([]string, error) {
 	return slices.Concat(defaults, options, []string{"--store", store, "--workdir", folder, "--", program}, command[1:]), err
 }
 
-// locate returns the absolute paths of the program and of the working directory. That defaults to the program's folder. But a
-// program from PATH, such as java, keeps the current one, because its arguments name the app.
+// locate returns the absolute paths of the program and of the working directory. That defaults to the program's folder.
+// But a program from PATH, such as java, keeps the current one, because its arguments name the app.
 func locate(word, workDir string) (program, folder string, err error) {
 	if program, err = exec.LookPath(word); err != nil && !errors.Is(err, exec.ErrDot) {
 		return "", "", fmt.Errorf("cannot find the program: %w", err)

@@ -27,8 +27,8 @@ const (
 	messageVariable = "HOTUPGRADE_MESSAGE"
 )
 
-// setRecovery sets the actions for the first, second and later failures. Windows has one command for all, and replaces %1% in it
-// with the number of failures.
+// setRecovery sets the actions for the first, second and later failures. Windows has one command for all, and replaces
+// %1% in it with the number of failures.
 func setRecovery(s *mgr.Service, self string) error {
 	command := mgr.RecoveryAction{Type: mgr.RunCommand, Delay: recoveryDelay}
 	actions := []mgr.RecoveryAction{{Type: mgr.ServiceRestart, Delay: recoveryDelay}, command, command}
@@ -62,7 +62,8 @@ type recovery struct {
 	events   events
 }
 
-// recoverFrom repairs or notifies. If it cannot start the service again, no further failure would come, so it notifies at once.
+// recoverFrom repairs or notifies. If it cannot start the service again, no further failure would come, so it notifies
+// at once.
 func recoverFrom(name, failures string) error {
 	r := recovery{name: name, events: openEvents(name)}
 	r.failures, _ = strconv.Atoi(failures)

@@ -1,8 +1,8 @@
 // Package service installs, controls and runs the launcher as a Windows service.
 //
-// The service's command line, which all users can read, has only its name. Everything else is in its settings in the registry.
-// Windows runs the service and its recovery command as the service's account. That account can write to the store, but it
-// can only read the settings.
+// The service's command line, which all users can read, has only its name. Everything else is in its settings in the
+// registry. Windows runs the service and its recovery command as the service's account. That account can write to the
+// store, but it can only read the settings.
 package service
 
 import (
@@ -14,7 +14,8 @@ import (
 	"hotupgrade.io/launcher/internal/control/cli"
 )
 
-// The service manager calls these hidden verbs. Installed services have them in their configuration, so they must not change.
+// The service manager calls these hidden verbs. Installed services have them in their configuration, so they must not
+// change.
 const (
 	runVerb     = "run-under-manager" // NAME
 	recoverVerb = "recover"           // NAME FAILURES

@@ -20,8 +20,8 @@ const (
 
 var createKey = windows.NewLazySystemDLL("advapi32.dll").NewProc("RegCreateKeyExW")
 
-// settings are kept as JSON below the service's key in the registry, which Windows removes with the service. A later release must
-// be able to read them.
+// settings are kept as JSON below the service's key in the registry, which Windows removes with the service. A later
+// release must be able to read them.
 type settings struct {
 	Run           []string `json:"run"` // the arguments of `run`
 	RepairCommand string   `json:"repairCommand,omitempty"`
@@ -37,8 +37,8 @@ func (s settings) config() (config.Config, error) {
 	return config.Parse(s.Run, func(string) string { return "" })
 }
 
-// save creates the key together with its access list, which registry.CreateKey cannot. A handle that somebody opened before the
-// list was set would keep its rights.
+// save creates the key together with its access list, which registry.CreateKey cannot. A handle that somebody opened
+// before the list was set would keep its rights.
 func (s settings) save(name string, reader account) error {
 	text, textErr := json.Marshal(s)
 	path, pathErr := windows.UTF16PtrFromString(settingsKey(name))
