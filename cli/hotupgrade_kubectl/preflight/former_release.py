@@ -23,10 +23,6 @@ from hotupgrade_operator.for_plugin.statuses import Memory, PreflightCheck
 ARTIFACT = "Artifact"  # the name of a check
 # The causes of a rolling update that a pod template shows, and that 0.5.0 did not report.
 NEW_CAUSES = (CauseId.OTHER_CONTAINER, CauseId.REAL_PATH, CauseId.PRE_STOP_OF_REPLICA)
-OLDER_POD = (
-    "hotupgrade 0.4.0 has created it, so a hot upgrade could leave the old version at the "
-    "program's path; replace it before you upgrade hotupgrade (kubectl rollout restart)"
-)
 # The operator of 0.5.0 would start the image's program again in each pod.
 REMOVE_LATER = "; if you remove it after you have upgraded hotupgrade, the app is not restarted"
 EXPOSED = (
@@ -48,7 +44,6 @@ def findings(found: HotUpgrade, workload: Workload, pods: Sequence[Pod]) -> list
     spec = manifests.with_defaults(found.spec, workload, Memory.of(found.status), whole_images=True)
     injected = [pod for pod in pods if pod.is_injected and not pod.metadata.deletion_timestamp]
     return [
-        *_older_pods(found, injected),
         *_pods_without_values(spec, workload, injected),
         *manifests.preflight_of_causes(spec, workload, NEW_CAUSES),
         *_wrapper(found, spec, workload),
@@ -65,19 +60,19 @@ def _is_former_pod(pod: Pod) -> bool:
     return decode_or(pod.metadata.annotations.injected or "{}", _Record, _Record()).knows_stand_in
 
 
-def _older_pods(found: HotUpgrade, pods: Sequence[Pod]) -> Iterator[PreflightFinding]:
-    """After the upgrade, the record of such a pod looks like that of a new one."""
-    if has_former_status(found) and (older := [p for p in pods if not _is_former_pod(p)]):
-        yield _of_pods(older, OLDER_POD)
-
-
 def _pods_without_values(
     spec: HotUpgradeSpec, workload: Workload, pods: Sequence[Pod]
 ) -> Iterator[PreflightFinding]:
     unable = [pod for pod in pods if manifests.why_stale_values(pod.record, workload)]
     if unable and not follows_workload(spec.artifact):
         why = manifests.why_stale_values(unable[0].record, workload)
-        yield _of_pods(unable, f"{why}, if hotupgrade 0.6.0 creates it")
+        yield PreflightFinding(
+            check=PreflightCheck.PODS_CAPABLE,
+            level=PreflightLevel.BLOCK.value,
+            pod=unable[0].name,
+            pods=len(unable),
+            message=f"{why}, if hotupgrade 0.6.0 creates it",
+        )
 
 
 def _wrapper(
@@ -101,16 +96,6 @@ def _password(found: HotUpgrade) -> Iterator[PreflightFinding]:
     sources = (s for a in artifacts for s in (a.source, *(p.source for p in a.platforms.values())))
     if any(each and each.http and has_user_info(each.http.url) for each in sources):
         yield _warning("spec.artifact", EXPOSED)
-
-
-def _of_pods(pods: Sequence[Pod], message: str) -> PreflightFinding:
-    return PreflightFinding(
-        check=PreflightCheck.PODS_CAPABLE,
-        level=PreflightLevel.BLOCK.value,
-        pod=pods[0].name,
-        pods=len(pods),
-        message=message,
-    )
 
 
 def _warning(field: str, message: str) -> PreflightFinding:

@@ -78,15 +78,6 @@ async def test_signature_that_is_now_refused_is_listed(plugin):
     assert line.startswith("Block: Spec: spec.artifact.signature is set")
 
 
-async def test_pod_of_the_release_before_is_listed_only_before_the_upgrade(plugin):
-    stored = Stored()
-    stored.change_record()
-    (line,) = await stored.added(plugin)
-    assert line.startswith("Block: PodsCapable: web-") and "0.4.0 has created it" in line
-    stored.with_new_status()
-    assert await stored.added(plugin) == []
-
-
 async def test_pod_that_cannot_read_a_config_map_is_listed_until_it_is_replaced(plugin):
     stored = Stored()
     stored.app["envFrom"] = [{"configMapRef": {"name": "settings"}}]
