@@ -77,7 +77,9 @@ async def _update(launcher: LauncherClient, store: Store, binary: Path, version:
                 step = next_step(await _replace(launcher, store, binary), version)
             if step is Step.DONE:
                 return
-        except (LauncherUnreachable, OSError) as error:  # OSError: the store is full, perhaps
+        except LauncherUnreachable as error:  # usual in a new pod, whose agent starts first
+            log.debug("cannot ask the launcher for its version: %s", error)
+        except OSError as error:  # the store is full, perhaps
             log.warning("cannot update the launcher: %s", error)
         except LauncherRefused as error:
             if str(error) != logged:
