@@ -153,9 +153,11 @@ test-go:  ## runs the Go part of `make test`
 	  test -z "$$tested" || $(GO_TEST) -race -skip '$(MODEL)|$(SUSPENDED_STOPS)' $$tested); done
 	$(MODEL_TEST) ./internal/kernel/ptrace -run '$(MODEL)|$(SUSPENDED_STOPS)'
 
+# The tests build the example's service inside the cluster, which reaches no module proxy.
 cluster-build: packages-e2e $(VENV)/stamp  ## builds the Kubernetes of the e2e tests, its images, and Helm
 	$(BIN)/python -m tests.cluster build
 	$(BIN)/python -m tests.cluster.monitoring_crds
+	go -C examples/service mod download
 
 cluster-istio: cluster-build  ## also builds Istio, for the e2e tests with routes or sidecars
 	$(BIN)/python -m tests.cluster.istio
