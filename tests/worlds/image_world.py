@@ -123,10 +123,13 @@ class ImageWorld(World):
 
 
 def image_world(
-    artifact: Artifact, pods: int = 3, command: tuple[str, ...] = ("/app/server",), **more: object
+    artifact: Artifact,
+    pods: int = 3,
+    container_command: tuple[str, ...] = ("/app/server",),
+    **more: object,
 ) -> ImageWorld:
     made = world(artifact, pods, **more)
-    containers = (Container("web", command=command, image="app:1"),)
+    containers = (Container("web", command=container_command, image="app:1"),)
     return ImageWorld(replace(made.seen, workload=Workload(spec=template_of(*containers))))
 
 

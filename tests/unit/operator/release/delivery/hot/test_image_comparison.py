@@ -151,7 +151,7 @@ NO_SCOPE, WITH_PATH = {"lacks_scope": True}, {"artifact": from_image(ref="")}
 def test_the_first_release_copies_the_likely_path_while_one_pod_compares(
     command: tuple[str, ...], written: dict[str, object], early: list[str], copies: int
 ) -> None:
-    first = image_world(FOLLOWS, command=command)
+    first = image_world(FOLLOWS, container_command=command)
     first.settle()
     w = comparing(EARLY, before=first, **written)
     assert [each.path for each in report(w, image=PULLED)] == early
