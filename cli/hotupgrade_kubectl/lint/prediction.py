@@ -180,9 +180,8 @@ def _template_causes(case: _Case) -> Iterator[Prediction]:
     yield from predictions.predict_for_pods(
         case.plan.facts, str(known.value.get("handler")) if known else ""
     )
-    yield from predictions.predict_without_inspection(
-        case.plan.facts
-    )  # as with the chart's defaults
+    # The chart's defaults are assumed.
+    yield from predictions.predict_without_inspection(case.plan.facts)
 
 
 def _autoscalers(case: _Case) -> Iterator[Prediction]:
