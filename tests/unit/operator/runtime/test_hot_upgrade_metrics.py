@@ -49,7 +49,7 @@ def test_pods_are_counted_by_standing_and_zeros_are_exposed() -> None:
         (world.pod("a"), RolloutState.DONE),
         (world.pod("b"), RolloutState.DONE),
         (world.pod("c"), RolloutState.FAILED),
-        (pod("d"), RolloutState.DONE),  # and it does not answer any more
+        (pod("d"), RolloutState.DONE),  # its agent no longer responds
     ]
     state = hot_upgrade_metrics(seen(), plan(*pods), HotUpgradeStatus())
     assert {name: count for name, count in state.pods.items() if count} == {

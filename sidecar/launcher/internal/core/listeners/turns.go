@@ -75,7 +75,7 @@ func (set *Set) UseTurnLocked(end func()) {
 // AwaitsTurnLocked reports whether changes are queued.
 func (set *Set) AwaitsTurnLocked() bool { return set.shared.turns.current != nil }
 
-// forgetPeerLocked disconnects the Set from its peer, and makes the queued changes, which need no turn any more.
+// forgetPeerLocked disconnects the Set from its peer and applies the queued changes, which no longer need a turn.
 func (set *Set) forgetPeerLocked() {
 	t := set.shared.turns
 	set.shared = sharedState{}

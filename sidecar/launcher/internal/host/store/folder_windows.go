@@ -34,8 +34,8 @@ func CreateFor(root string, accounts ...*windows.SID) error {
 	return access.CheckFolder(root, accounts...)
 }
 
-// Pin keeps the store's folder open until the process exits, and checks it again. Whoever can change a folder above it
-// can then not put another one in its place.
+// Pin keeps the store's folder open until the process exits, and checks it again. This prevents a user with write
+// access to a parent folder from replacing it.
 func (s Store) Pin() error {
 	const shared = windows.FILE_SHARE_READ | windows.FILE_SHARE_WRITE
 	path, err := windows.UTF16PtrFromString(s.Root)
