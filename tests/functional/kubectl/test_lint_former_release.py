@@ -101,6 +101,26 @@ async def test_other_container_with_the_image_is_listed_once(plugin):
     assert await stored.added(plugin) == []
 
 
+async def test_tracer_that_looks_for_the_real_path_is_listed(plugin):
+    stored = Stored()
+    target = {"name": "OTEL_GO_AUTO_TARGET_EXE", "value": "/app/server"}
+    stored.template["containers"].append({"name": "tracer", "image": "tracer:1", "env": [target]})
+    (line,) = await stored.added(plugin)
+    assert line.startswith("Block: PodStart: ") and "container tracer" in line
+    target["value"] = "*/app/server"
+    assert await stored.added(plugin) == []
+
+
+async def test_pre_stop_command_is_listed_for_several_replicas(plugin):
+    stored = Stored(LATEST / "named-paused")
+    stored.app["lifecycle"] = {"preStop": {"exec": {"command": ["/app/failover"]}}}
+    stored.workload["spec"]["replicas"] = 3
+    (line,) = await stored.added(plugin)
+    assert line.startswith("Block: ") and "lifecycle.preStop.exec: may start a failover" in line
+    stored.workload["spec"]["replicas"] = 1
+    assert await stored.added(plugin) == []
+
+
 @pytest.mark.parametrize("first", ["/sbin/tini", "sh", "/start.sh", "/docker-entrypoint"])
 async def test_wrapper_is_listed_unless_the_spec_names_the_program(plugin, first):
     stored = Stored()
