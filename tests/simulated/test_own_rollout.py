@@ -229,6 +229,18 @@ def test_good_image_is_watched_and_its_workload_is_neither_held_nor_changed():
     assert "audit: hold the rollout" not in play(DEPLOYMENT, script).played.log
 
 
+def test_rollback_waits_for_the_pod_that_the_controller_deletes_just_before_the_hold():
+    """The kill delays the verdict until the controller deletes the last old pod."""
+
+    def script(user):
+        user.release("strategy", mishaps=[(Mishap.KILL_BEFORE_WRITE, 6)])
+        assert user.until_failed() == [GOOD] * 3
+
+    lines = play("StatefulSet 3 stateless Path", script).played.log.splitlines()
+    hold = next(at for at, line in enumerate(lines) if "audit: hold the rollout" in line)
+    assert lines[hold - 1].endswith("controller: Pod ledger-0: terminating=True")
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("shape", [DEPLOYMENT, "StatefulSet 3 stateless Path"])
 @pytest.mark.parametrize("kill", [Mishap.KILL_BEFORE_WRITE, Mishap.KILL_AFTER_WRITE])

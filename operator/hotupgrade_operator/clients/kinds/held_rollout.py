@@ -2,15 +2,15 @@
 
 import asyncio
 import logging
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Set
 from dataclasses import replace
 
 from kubernetes.aio import client
 
-from hotupgrade_api.resource import ANNOTATION_ROLLED, LABEL_HELD
+from hotupgrade_api.resource import ANNOTATION_ROLLED, LABEL_HELD, LABEL_NAME
 from hotupgrade_api.stop_first import TouchedData
 from hotupgrade_operator.clients.api.call import ApiError, api_call, decode_answer
-from hotupgrade_operator.clients.api.object_client import ObjectClient
+from hotupgrade_operator.clients.api.object_client import METADATA, ObjectClient
 from hotupgrade_operator.clients.kinds.revision_writers import (
     ReplicaSetWriter,
     RevisionLabelWriter,
@@ -84,21 +84,32 @@ class HeldRollout:
 
     @api_call()
     async def replace_pods(
-        self, namespace: str, name: str, seen: Hold, pods: Mapping[str, str]
+        self, namespace: str, name: str, seen: Hold, pods: Mapping[str, str], counted: Set[str]
     ) -> None:
         """Deletes the pods, which are given as UIDs by name. Without any, it scales a Deployment's
-        ReplicaSets. Does nothing if the hold is no longer `seen`."""
+        ReplicaSets. Does nothing if the hold is no longer `seen`, or if a pod with one of the UIDs
+        in `counted` is terminating or gone."""
         workload = await self.read(namespace, name)
         if workload is None or not self._enabled:
             return
         hold = read_hold(workload)
         if (hold.record, hold.replaced) != (seen.record, seen.replaced):
             return
+        if counted and not counted <= await self._live_pods(workload):
+            return
         if not pods and isinstance(self._writer, ReplicaSetWriter):
             await self._writer.scale(workload)
         for pod, uid in pods.items():
             log.info("audit: delete pod %s/%s, so that its workload replaces it", namespace, pod)
             await self._pods.delete(namespace, pod, {"preconditions": {"uid": uid}})
+
+    async def _live_pods(self, workload: Object) -> set[str]:
+        """Lists the UIDs of the workload's enabled pods that are not terminating."""
+        meta, accept = workload["metadata"], METADATA.format("PartialObjectMetadataList")
+        query = {"labelSelector": f"{LABEL_NAME}={meta['labels'][LABEL_HELD]}"}
+        raw = await self._pods.list(meta["namespace"], query, accept)
+        pods = (each["metadata"] for each in (await decode_answer(raw, Object))["items"] or ())
+        return {pod["uid"] for pod in pods if "deletionTimestamp" not in pod}
 
     @api_call()
     async def store(

@@ -94,7 +94,7 @@ class WorkloadActions:
             case ReplacePods():
                 pods = {pod.name: pod.uid for pod in action.pods}
                 await held[ref.kind].replace_pods(
-                    seen.namespace, ref.name, seen.workload.hold, pods
+                    seen.namespace, ref.name, seen.workload.hold, pods, action.counted
                 )
             case ReplaceUninjectedPods():
                 await self._replace_missed(action, seen.namespace)

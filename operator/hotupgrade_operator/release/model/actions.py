@@ -306,10 +306,12 @@ class StartRollingUpdate:
 @dataclass(frozen=True)
 class ReplacePods:
     """DELETE these pods while the rollout is held. Without any, scale the ReplicaSets of a
-    Deployment towards the hold's number of new pods."""
+    Deployment towards the hold's number of new pods. Nothing is deleted if a pod with one of the
+    UIDs in `counted` is terminating or gone."""
 
     command: ClassVar[str] = "ReplacePods"
     pods: tuple[PodObservation, ...] = ()
+    counted: frozenset[str] = frozenset()
 
 
 class ReplacementMethod(Enum):

@@ -120,7 +120,10 @@ def actions(wanted: Wanted, target: Target) -> list[ReplacePods]:
     rules, pods = wanted.delivery.rules, _next_pods(wanted, {pod.name for pod in new}, to_roll_back)
     budget = Budget.of(wanted.pods, rules.replicas, rules.unavailable)
     chosen = budget.take(pods[: rules.unavailable])
-    return [ReplacePods(chosen)] if chosen else []
+    # A rollback may interrupt the workload's own rollout, whose controller deletes pods until the
+    # hold begins. The watch may not show the last deletion yet, and another could cost a quorum.
+    counted = budget.available if to_roll_back else frozenset()
+    return [ReplacePods(chosen, counted)] if chosen else []
 
 
 def _in_good_replica_set(wanted: Wanted, names: set[str]) -> set[str]:
