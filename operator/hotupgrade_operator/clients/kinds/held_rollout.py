@@ -84,7 +84,12 @@ class HeldRollout:
 
     @api_call()
     async def replace_pods(
-        self, namespace: str, name: str, seen: Hold, pods: Mapping[str, str], counted: Set[str]
+        self,
+        namespace: str,
+        name: str,
+        seen: Hold,
+        pods: Mapping[str, str],
+        counted: Set[str] = frozenset(),
     ) -> None:
         """Deletes the pods, which are given as UIDs by name. Without any, it scales a Deployment's
         ReplicaSets. Does nothing if the hold is no longer `seen`, or if a pod with one of the UIDs
